@@ -177,7 +177,12 @@ func (s *streams) openLog(ctx context.Context, o streamlog.Options, replicas *re
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	server, err := kafka.NewServer(log, s.kafka)
+	var server *kafka.Server
+	if s.router == nil {
+		server, err = kafka.NewServer(log, s.kafka)
+	} else {
+		server, err = s.router.NewServer(log)
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("listen.kafka: %w", err), log.Close())
 	}

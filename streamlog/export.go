@@ -1,18 +1,40 @@
 package streamlog
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"math"
+	"strconv"
 	"strings"
 )
 
 // A stream with the setting iceberg.location is exported to a table, which records the offsets that it covers. Until the
 // exporter has reported them, retention deletes no record of the stream, and compaction removes no tombstone.
 
+// exportedOffsets has, for the number of a stream, eight bytes with the offset of each partition. Only a spread log stores
+// them, because its exporters do not notice when another shard restarts.
+const exportedOffsets Namespace = "exported offsets"
+
+func exportedKey(stream uint32) string { return strconv.FormatUint(uint64(stream), 10) }
+
+func (s *state) exportedOf(p *partition) int64 {
+	if stored := s.values[exportedOffsets][exportedKey(p.id.Stream)]; len(stored) > 8*int(p.id.Index) {
+		return int64(le.Uint64(stored[8*p.id.Index:]))
+	}
+	return p.exported
+}
+
+func (s *state) forgetExported(stream uint32) {
+	if key := exportedKey(stream); s.values[exportedOffsets][key] != nil {
+		s.changeValues(&valuesChange{exportedOffsets, map[string][]byte{key: nil}})
+	}
+}
+
 // exportedEnd returns the offset from which a partition must keep its records for the export.
 func (s *state) exportedEnd(p *partition) int64 {
 	if s.streams[p.id.Stream].policy.exports {
-		return p.exported
+		return s.exportedOf(p)
 	}
 	return math.MaxInt64
 }
@@ -41,13 +63,35 @@ func (l *Log) checkExport(s *state, old definition, next Config) error {
 	return nil
 }
 
+type exportedReport struct {
+	Stream Stream
+	Ends   []int64
+}
+
+const exportedMethod Method[exportedReport, struct{}] = "exported"
+
 // SetExported records the offsets, by partition, up to which the table at the stream's location has the records.
-func (l *Log) SetExported(of Stream, ends []int64) {
-	l.inspect(func(s *state) {
-		st, err := s.matching(of)
-		for i := 0; err == nil && st.Config[IcebergLocation] == of.Config[IcebergLocation] && i < min(len(ends), len(st.partitions)); i++ {
-			st.partitions[i].exported = ends[i]
+func (l *Log) SetExported(ctx context.Context, of Stream, ends []int64) error {
+	_, err := exportedMethod.Call(ctx, l, Root, exportedReport{of, ends})
+	return err
+}
+
+func (l *Log) storeExported(ctx context.Context, r exportedReport) (struct{}, error) {
+	return struct{}{}, l.execute(ctx, func(s *state) (*command, error) {
+		st := s.byName[r.Stream.Name]
+		if st == nil || st.ID != r.Stream.ID || st.Config[IcebergLocation] != r.Stream.Config[IcebergLocation] {
+			return nil, nil
 		}
+		var value []byte
+		for i := range min(len(r.Ends), len(st.partitions)) {
+			st.partitions[i].exported = r.Ends[i]
+			value = le.AppendUint64(value, uint64(r.Ends[i]))
+		}
+		key := exportedKey(st.Number)
+		if !s.spread() || bytes.Equal(value, s.values[exportedOffsets][key]) {
+			return nil, nil
+		}
+		return &command{Values: &valuesChange{exportedOffsets, map[string][]byte{key: value}}}, nil
 	})
 }
 

@@ -26,6 +26,8 @@ type handover struct {
 	Txns       partitionTxns     `msgpack:"txns"`
 	Commits    txnHandover       `msgpack:"commits"`
 	Compaction compactionState   `msgpack:"compaction"`
+	// Positions has the values of share groups.
+	Positions map[string][]byte `msgpack:"positions,omitempty"`
 	// Ranges cover all offsets. Untrimmed and Rewritten are as in [partitionMoves].
 	Ranges    []closedRange `msgpack:"ranges,omitempty"`
 	Untrimmed []Shard       `msgpack:"untrimmed,omitempty"`
@@ -34,7 +36,11 @@ type handover struct {
 
 // size estimates the bytes of the stored form.
 func (h *handover) size() int {
-	return 128 + 128*len(h.State.Producers) + 32*len(h.Txns.Aborted) + 48*len(h.Ranges)
+	positions := 0
+	for key, value := range h.Positions {
+		positions += valueCost(key, value)
+	}
+	return 128 + positions + 128*len(h.State.Producers) + 32*len(h.Txns.Aborted) + 48*len(h.Ranges)
 }
 
 func (s *state) changeMoves(c *moveChange, changed func(*partition)) {
@@ -69,6 +75,7 @@ func (s *state) handoverOf(p *partition) handover {
 	h := handover{Partition: p.id, State: p.partitionState, Owners: map[string][]byte{}, Txns: p.txns, Commits: s.txnHandover(p),
 		Compaction: p.compaction, Ranges: s.chain(p), Untrimmed: p.moves.Untrimmed, Rewritten: p.rewrittenEnd()}
 	h.Compaction.Rewritten = nil
+	h.Positions = s.positionsOf(p)
 	h.State.Producers = maps.Clone(p.Producers)
 	for id := range p.Producers {
 		if token := s.values[producerOwners][producerKey(id)]; token != nil {
@@ -87,6 +94,7 @@ func (s *state) adopt(p *partition, move uint64, h handover) {
 	if len(h.Owners) > 0 {
 		s.changeValues(&valuesChange{producerOwners, h.Owners})
 	}
+	s.adoptPositions(h.Positions)
 	p.txns = h.Txns
 	s.aborted += len(p.txns.Aborted)
 	h.Compaction.Rewritten = p.compaction.Rewritten
@@ -101,6 +109,7 @@ func (s *state) adopt(p *partition, move uint64, h handover) {
 func (s *state) forgetReleased(p *partition) {
 	s.chargeProducers(p, -producerCost)
 	p.Producers = nil
+	s.forgetPositions(p)
 	s.aborted -= len(p.txns.Aborted)
 	p.txns = partitionTxns{}
 	p.compaction = compactionState{Rewritten: p.compaction.Rewritten}

@@ -28,6 +28,8 @@ type order struct {
 	Trim []trim     `msgpack:"trim,omitempty"`
 	Txn  *txnOrder  `msgpack:"txn,omitempty"`
 	Move *moveOrder `msgpack:"move,omitempty"`
+
+	Positions *positionsOrder `msgpack:"positions,omitempty"`
 }
 
 type (

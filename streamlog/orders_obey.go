@@ -95,6 +95,8 @@ func (l *Log) obeyLocked(ctx context.Context, o *order, ids []partitionID) error
 			_, found := slices.BinarySearchFunc(ids, t.Partition, partitionID.compare)
 			return !found
 		})})
+	case o.Positions != nil:
+		l.obeyPositionsLocked(o.Positions, ids)
 	case o.Txn != nil:
 		return l.obeyTxnLocked(ctx, o.Txn, ids)
 	case o.Move != nil:

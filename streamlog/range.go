@@ -49,7 +49,7 @@ func (l *Log) ExportLag(of Stream) (lag int64) {
 	l.inspect(func(s *state) {
 		st, err := s.matching(of)
 		for i := 0; err == nil && i < min(len(all), len(st.partitions)); i++ {
-			lag += Range{all[i].Start, all[i].Stable}.Lag(st.partitions[i].exported)
+			lag += Range{all[i].Start, all[i].Stable}.Lag(s.exportedOf(st.partitions[i]))
 		}
 	})
 	return lag

@@ -15,7 +15,7 @@ const (
 	alwaysSyncs    = "Has no effect: every write is synced before it is acknowledged."
 	fixedLevel     = "Has no effect: each codec has a fixed level."
 	noSegments     = "Has no effect: a partition has no files of its own."
-	noReassignment = "Has no effect: partitions are not reassigned."
+	noReassignment = "Has no effect: a reassignment copies no records."
 	sharedTiers    = "Has no effect: streams.bucket and streams.local_size decide for all streams which files are offloaded."
 	oneFormat      = "Has no effect: only record batches of format 2 are stored and served."
 )

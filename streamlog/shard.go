@@ -72,6 +72,8 @@ func (l *Log) checkShard(wanted Shard) error {
 func (l *Log) startShards() {
 	l.startStaging()
 	l.startMoves()
+	positionsMethod.Handle(l, l.servePositions)
+	exportedMethod.Handle(l, l.storeExported)
 	l.startCuts()
 	deliverMethod.Handle(l, l.obey)
 	if l.o.Shard == Root {

@@ -48,6 +48,10 @@ type state struct {
 	// holdChanges and holdChanged are the same for [Log.AwaitHolds].
 	holdChanges int
 	holdChanged chan struct{}
+	// imposedPositions is the next result of [Log.TakePositions]. It is nil without a follower, and is not stored.
+	imposedPositions Positions
+	// positionIndex is nil until a partition moves.
+	positionIndex positionIndex
 	// valueChanges and valuesChanged are the same for each namespace. copiedChanges is the sum for the copied ones.
 	valueChanges  map[Namespace]int
 	valuesChanged map[Namespace]chan struct{}
@@ -308,6 +312,7 @@ func (s *state) define(d definition) *stream {
 		p.expired = 0
 		if st.Config[IcebergLocation] != d.Config[IcebergLocation] {
 			p.exported = 0
+			s.forgetExported(d.Number)
 		}
 	}
 	s.countDefinition()
@@ -347,6 +352,7 @@ func (s *state) deleteStream(number uint32, changed func(*partition)) {
 	s.countDefinition()
 	s.charge(partitionTable, st.Name, -len(st.partitions))
 	s.markers -= len(st.markers)
+	s.forgetExported(number)
 	delete(s.streams, number)
 	delete(s.byName, st.Name)
 }

@@ -66,6 +66,10 @@ type Catalog struct {
 func (l *Log) Catalog() *Catalog {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.catalogLocked()
+}
+
+func (l *Log) catalogLocked() *Catalog {
 	if s := l.mu.state; l.mu.catalog == nil || l.mu.catalog.Version != s.definitions {
 		l.mu.catalog = &Catalog{s.definitions, map[string]Stream{}, map[[16]byte]Stream{}}
 		for name, st := range s.byName {

@@ -1,6 +1,7 @@
 package streamlog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -10,6 +11,9 @@ import (
 // SchemaCheck returns a function that validates the keys or values of one batch against a subject of the schema registry,
 // and one to call afterwards. The first is not called for null, and must not use the log.
 type SchemaCheck func(subject string) (check func(data []byte) error, done func())
+
+// ErrUnknownSchema is wrapped by a [SchemaCheck] whose subject lacks the schema of a record.
+var ErrUnknownSchema = errors.New("register the schema there")
 
 // CheckSchemasWith enables writes to the streams that require their records to match a schema.
 func (l *Log) CheckSchemasWith(check SchemaCheck) { l.schemaCheck.Store(&check) }
@@ -30,7 +34,24 @@ func (l *Log) policyOf(stream string) (p policy, exists bool) {
 	return p, exists
 }
 
-func (l *Log) validateFor(p policy, stream string, data []byte) (b batch.Batch, maxTimestamp int64, err error) {
+// validateFor rejects an unknown schema only if the root does not know it either, because no producer retries after that.
+func (l *Log) validateFor(p policy, stream string, data []byte) (batch.Batch, int64, error) {
+	b, maxTimestamp, err := l.validateLocally(&p, stream, data)
+	if err == nil || l.o.Shard == Root {
+		return b, maxTimestamp, err
+	}
+	if bad, ok := errors.AsType[*batch.RecordError](err); !ok || !errors.Is(bad.Reason, ErrUnknownSchema) {
+		return nil, 0, err
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, leaderPatience)
+	defer cancel()
+	if l.CatchUp(ctx) != nil {
+		return nil, 0, fmt.Errorf("%w: a record for stream %q has an unknown schema, and the schema registry does not answer", ErrUnavailable, stream)
+	}
+	return l.validateLocally(&p, stream, data)
+}
+
+func (l *Log) validateLocally(p *policy, stream string, data []byte) (b batch.Batch, maxTimestamp int64, err error) {
 	var check func(key, value []byte) error
 	switch schemas := l.schemaCheck.Load(); {
 	case p.mirrors:
@@ -42,9 +63,9 @@ func (l *Log) validateFor(p policy, stream string, data []byte) (b batch.Batch, 
 		defer keysDone()
 		values, valuesDone := (*schemas)(stream + "-value")
 		defer valuesDone()
-		check = checkOf(p, keys, values)
+		check = checkOf(*p, keys, values)
 	case p.compacts:
-		check = checkOf(p, nil, nil)
+		check = checkOf(*p, nil, nil)
 	}
 	decoder := <-l.decoders
 	defer func() { l.decoders <- decoder }()

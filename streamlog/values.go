@@ -55,6 +55,10 @@ func (l *Log) putValues(ctx context.Context, in Namespace, put map[string][]byte
 	if err := l.awaitRoomLocked(ctx); err != nil {
 		return nil, err
 	}
+	return l.putValuesLocked(in, put, token)
+}
+
+func (l *Log) putValuesLocked(in Namespace, put map[string][]byte, token string) (*Commit, error) {
 	s := l.mu.state
 	var growth, added int64
 	owners := map[string][]byte{}
@@ -109,6 +113,9 @@ func (s *state) changeValues(c *valuesChange) {
 		}
 		if c.Namespace == storedHolds {
 			s.applyHold(key, value)
+		}
+		if s.positionIndex != nil && c.Namespace == sharePositions && (stored[key] == nil || len(value) == 0) {
+			s.positionIndex.set(key, len(value) > 0)
 		}
 		stored[key] = value
 		if len(value) == 0 {

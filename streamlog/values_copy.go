@@ -5,7 +5,8 @@ import "slices"
 // copiedNamespaces are those that every broker needs. Only the root changes them, and all shards have a copy. Any other
 // namespace belongs to one log.
 var copiedNamespaces = []Namespace{
-	storedDefaults, storedHolds, "schemas", "client quotas", "ACLs", "SCRAM credentials", "group settings", "exports", "exported offsets",
+	storedDefaults, storedHolds, "schemas", "client quotas", "ACLs", "SCRAM credentials", "group settings", "exports", exportedOffsets,
+	AssignedReplicas,
 }
 
 func (in Namespace) copied() bool { return slices.Contains(copiedNamespaces, in) }

@@ -4,12 +4,15 @@
 //
 //  1. A table has each committed record before its offsets once. Those offsets are stored in the table alone.
 //  2. The log learns of an export only after its commit, and keeps the records until then.
-//  3. One stream is exported at a time, with at most roundBytes of records in memory.
+//  3. A shard exports one stream at a time, with at most roundBytes of records in memory.
+//  4. The shard with the first partition of a stream exports it. The root refuses to number the commits of any other, and
+//     the table refuses a commit that does not continue it.
 //
 // An Exporter has one goroutine for each such stream, which sleeps while the stream is idle.
 package export
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -22,11 +25,13 @@ import (
 	"github.com/weirflow/weir/streamlog/schemaregistry"
 )
 
-// Exporter exports the streams of one log. It is safe for concurrent use.
+// Exporter exports the streams whose first partitions one log leads. It is safe for concurrent use.
 type Exporter struct {
 	log      *streamlog.Log
 	registry *schemaregistry.Registry
 	logger   *slog.Logger
+	// recording serialises the changes of the root to its records.
+	recording sync.Mutex
 	// turn is held during a round.
 	turn     chan struct{}
 	failures sync.Map // from the ID of a stream to an error
@@ -38,6 +43,10 @@ type Exporter struct {
 func Start(log *streamlog.Log, registry *schemaregistry.Registry, logger *slog.Logger) *Exporter {
 	ctx, cancel := context.WithCancel(context.Background())
 	e := &Exporter{log: log, registry: registry, logger: logger, turn: make(chan struct{}, 1), cancel: cancel}
+	if e.isRoot() {
+		claimMethod.Handle(log, e.grant)
+		outcomeMethod.Handle(log, e.noteOutcome)
+	}
 	e.running.Go(func() { e.supervise(ctx) })
 	return e
 }
@@ -48,7 +57,7 @@ func (e *Exporter) Close() {
 	e.running.Wait()
 }
 
-// Failure returns the reason why the latest attempt to export a stream has failed, or nil.
+// Failure returns the reason why the latest attempt to export a stream has failed, or nil. The root knows it for all streams.
 func (e *Exporter) Failure(of streamlog.Stream) error {
 	stored, _ := e.failures.Load(of.ID)
 	err, _ := stored.(error)
@@ -65,12 +74,7 @@ func (e *Exporter) supervise(ctx context.Context) {
 	workers := map[[16]byte]worker{}
 	for ctx.Err() == nil {
 		changed := e.log.Redefined()
-		wanted := map[[16]byte]streamlog.Stream{}
-		for _, st := range e.log.Streams() {
-			if st.Config[streamlog.IcebergLocation] != "" {
-				wanted[st.ID] = st
-			}
-		}
+		wanted := e.wanted()
 		for id, w := range workers {
 			if st := wanted[id]; st.Partitions != w.stream.Partitions || !maps.Equal(st.Config, w.stream.Config) {
 				w.stop()
@@ -78,7 +82,9 @@ func (e *Exporter) supervise(ctx context.Context) {
 				e.failures.Delete(id)
 			}
 		}
-		e.forgetUnexported(ctx)
+		if e.isRoot() {
+			e.forgetUnexported(ctx)
+		}
 		for id, st := range wanted {
 			if _, ok := workers[id]; !ok {
 				workers[id] = e.start(ctx, st)
@@ -89,6 +95,27 @@ func (e *Exporter) supervise(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// wanted returns the streams that this shard must export, and forgets the failures of those that none exports.
+func (e *Exporter) wanted() map[[16]byte]streamlog.Stream {
+	wanted := map[[16]byte]streamlog.Stream{}
+	exported := map[any]bool{}
+	for _, st := range e.log.Streams() {
+		if st.Config[streamlog.IcebergLocation] == "" {
+			continue
+		}
+		exported[st.ID] = true
+		if leader, err := e.log.Leader(streamlog.Partition{Stream: st.Name}); err == nil && leader.Local {
+			wanted[st.ID] = st
+		}
+	}
+	for id := range e.failures.Range {
+		if !exported[id] {
+			e.failures.Delete(id)
+		}
+	}
+	return wanted
 }
 
 func (e *Exporter) start(ctx context.Context, st streamlog.Stream) worker {
@@ -126,6 +153,9 @@ func (e *Exporter) follow(ctx context.Context, st streamlog.Stream) {
 	for {
 		began := time.Now()
 		more, err := x.roundInTurn(ctx)
+		if ctx.Err() == nil {
+			err = cmp.Or(err, x.report(ctx, err))
+		}
 		if ctx.Err() != nil {
 			return
 		}

@@ -43,6 +43,8 @@ func (e *Exporter) store(ctx context.Context, id string, r *record) error {
 // forgetUnexported updates the records of the streams that were deleted or are no longer exported. After a failure, the
 // next change of a stream repeats it.
 func (e *Exporter) forgetUnexported(ctx context.Context) {
+	e.recording.Lock()
+	defer e.recording.Unlock()
 	stored := e.log.Values(namespace)
 	exported := map[string]bool{}
 	for _, st := range e.log.Streams() {

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -32,6 +33,8 @@ type export struct {
 	latestColumns []table.Column
 	// first is the partition at which the next round begins, so that each has its turn during a backlog.
 	first int32
+	// healthy means that the root has been told of a success, and of no failure since.
+	healthy bool
 }
 
 func (x *export) close() {
@@ -57,19 +60,27 @@ func (x *export) roundInTurn(ctx context.Context) (more bool, err error) {
 }
 
 func (x *export) open(ctx context.Context) (err error) {
-	location, known := x.stream.Config[streamlog.IcebergLocation], x.recordOf(idOf(x.stream))
+	if err := x.log.CatchUp(ctx); err != nil {
+		return err
+	}
+	location := x.stream.Config[streamlog.IcebergLocation]
+	known := x.recordOf(idOf(x.stream))
 	x.schemas = map[string]*rowDecoder{}
 	x.archive, err = iceberg.OpenArchive(ctx, location, metadataColumns, iceberg.ArchiveOptions{
 		Source: idOf(x.stream), Keyed: x.keyed(), MustExist: known.Location == location, ExpireAfter: x.expireAfter, Log: x.logger})
+	if err == nil && x.archive.Serial() > known.Serial { // The previous exporter may just have committed.
+		err = x.log.CatchUp(ctx)
+		known = x.recordOf(idOf(x.stream))
+	}
 	switch {
 	case err != nil:
 		return err
 	case x.archive.Serial() > known.Serial:
 		return diverged("the table is newer than the stream, as after a restore from a backup")
 	case known.Location != location:
-		return x.store(ctx, idOf(x.stream), &record{location, known.Serial})
+		_, err = x.claim(ctx, 0)
 	}
-	return nil
+	return err
 }
 
 // diverged returns the error for a log that does not continue its table.
@@ -87,7 +98,7 @@ func (x *export) round(ctx context.Context) (more bool, err error) {
 		}
 	}
 	in := records{next: map[int32]int64{}}
-	if err := x.read(&in); err != nil {
+	if err := x.read(ctx, &in); err != nil {
 		return false, err
 	}
 	if !maps.Equal(in.next, x.archive.Offsets()) {
@@ -95,15 +106,18 @@ func (x *export) round(ctx context.Context) (more bool, err error) {
 		if x.keyed() {
 			keys = in.keepLatest()
 		}
+		// The records of other shards may have schemas that this one has yet to copy.
+		if err := cmp.Or(x.log.CatchUp(ctx), x.registry.Refresh()); err != nil {
+			return false, err
+		}
 		if err := x.write(ctx, in.messages); err != nil {
 			return false, err
 		}
-		next := x.recordOf(idOf(x.stream))
-		next.Serial++
-		if err := x.store(ctx, idOf(x.stream), &next); err != nil {
+		serial, err := x.claim(ctx, 1)
+		if err != nil {
 			return false, err
 		}
-		if err := x.archive.Commit(ctx, next.Serial, in.next, keys); err != nil {
+		if err := x.archive.Commit(ctx, serial, in.next, keys); err != nil {
 			return false, err
 		}
 	}
@@ -111,8 +125,7 @@ func (x *export) round(ctx context.Context) (more bool, err error) {
 	for i := range ends {
 		ends[i] = in.next[int32(i)]
 	}
-	x.log.SetExported(x.stream, ends)
-	return in.more, nil
+	return in.more, x.log.SetExported(ctx, x.stream, ends)
 }
 
 // records are those of one round.
@@ -124,14 +137,16 @@ type records struct {
 	arena    []byte
 }
 
-func (x *export) read(in *records) error {
+func (x *export) read(ctx context.Context, in *records) error {
+	statuses := x.log.DescribeStream(ctx, x.stream)
 	start, n := x.first, x.stream.Partitions
 	for i := range n {
 		p := streamlog.Partition{Stream: x.stream.Name, Index: (start + i) % n}
-		stable, err := x.log.StableRange(p)
-		if err != nil {
-			return err
+		status := statuses[p.Index]
+		if status.Err != nil {
+			return status.Err
 		}
+		stable := streamlog.Range{Start: status.Start, End: status.Stable}
 		from, begun := x.archive.Offsets()[p.Index]
 		switch {
 		case !begun:

@@ -96,6 +96,7 @@ type aclScope struct{ user, name string }
 type aclTable struct {
 	// loading keeps an older copy from replacing a newer one.
 	loading sync.Mutex
+	copied  streamlog.ValuesCache
 	index   atomic.Pointer[map[aclScope][]acl]
 }
 
@@ -165,5 +166,5 @@ func (t *aclTable) allowsOperation(user string, action Action, op kmsg.ACLOperat
 // Allows reports whether the ACLs of a user amount to a whole grant, which is what the HTTP API requires.
 func (s *Server) Allows(user string, action Action, name string) bool {
 	equal, known := actionACLs[action]
-	return known && !slices.ContainsFunc(equal.ops, func(op kmsg.ACLOperation) bool { return !s.acls.allowsOperation(user, action, op, name) })
+	return known && s.refreshCopies() == nil && !slices.ContainsFunc(equal.ops, func(op kmsg.ACLOperation) bool { return !s.acls.allowsOperation(user, action, op, name) })
 }

@@ -46,7 +46,7 @@ func listAPIs() map[kmsg.Key]*api {
 		// librdkafka compresses only if version 0 is listed (KAFKA-18659). Old message formats are rejected by batch.
 		kmsg.Produce:              serve(0, 12, (*request).produce, "s@3 2 4 [ s [ 4 b ] ]"),
 		kmsg.InitProducerID:       serve(0, 5, (*request).initProducerID, "s 4 8@3 2@3"),
-		kmsg.Fetch:                serve(4, 12, (*request).fetch, "4 4 4 4 1 4@7 4@7 [ s [ 4 4@9 8 4@12 8@5 4 ] ] [@7 s { 4 } ] s@11"),
+		kmsg.Fetch:                serve(4, 16, (*request).fetch, "4@0-14 4 4 4 1 4@7 4@7 [ s@0-12 16@13 [ 4 4@9 8 4@12 8@5 4 ] ] [@7 s@0-12 16@13 { 4 } ] s@11"),
 		kmsg.ListOffsets:          serve(1, 7, (*request).listOffsets, "4 1@2 [ s [ 4 4@4 8 ] ]"),
 		kmsg.OffsetForLeaderEpoch: serve(2, 4, (*request).offsetForLeaderEpoch, "4@3 [ s [ 4 4 4 ] ]"),
 
@@ -94,18 +94,22 @@ func listAPIs() map[kmsg.Key]*api {
 		kmsg.IncrementalAlterConfigs: serve(0, 1, (*request).incrementalAlterConfigs, "[ 1 s [ s 1 s ] ] 1"),
 		kmsg.ListConfigResources:     listing(serve(1, 1, (*request).listConfigResources, "{ 1 }")),
 
+		kmsg.AlterPartitionAssignments:  serve(0, 0, (*request).alterPartitionReassignments, "4 [ s [ 4 { 4 } ] ]"),
+		kmsg.ListPartitionReassignments: listing(serve(0, 0, (*request).listPartitionReassignments, "4 [ s { 4 } ]")),
+		kmsg.ElectLeaders:               listing(serve(0, 2, (*request).electLeaders, "1@1 [ s { 4 } ] 4")),
+
 		kmsg.DescribeACLs: listing(serve(0, 3, (*request).describeACLs, "1 s 1@1 s s 1 1")),
 		kmsg.CreateACLs:   serve(0, 3, (*request).createACLs, "[ 1 s 1@1 s s 1 1 ]"),
 		kmsg.DeleteACLs:   listing(serve(0, 3, (*request).deleteACLs, "[ 1 s 1@1 s s 1 1 ]")),
 	}
 }
 
-func (*request) apiVersions(*kmsg.ApiVersionsRequest) kmsg.Response { return supportedVersions(0) }
+func (r *request) apiVersions(*kmsg.ApiVersionsRequest) kmsg.Response { return r.supportedVersions(0) }
 
 // features has the levels by which clients choose their protocols.
 var features = map[string]int16{"transaction.version": 2, "group.version": 1, "share.version": 1}
 
-func supportedVersions(code int16) kmsg.Response {
+func (r *request) supportedVersions(code int16) kmsg.Response {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = code
 	resp.FinalizedFeaturesEpoch = 1
@@ -115,7 +119,10 @@ func supportedVersions(code int16) kmsg.Response {
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: name, MinVersionLevel: level, MaxVersionLevel: level})
 	}
 	for _, key := range slices.Sorted(maps.Keys(apis())) {
-		a := apis()[key]
+		a := *apis()[key]
+		if key == kmsg.Fetch && !r.spread { // Until then the lead may return to a release without the later versions.
+			a.max = fetchByID - 1
+		}
 		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MinVersion: a.min, MaxVersion: a.max})
 	}
 	return resp

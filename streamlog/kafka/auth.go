@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
 )
 
 // Action is what a client needs permission for. Every client that has logged in may describe topics and groups.
@@ -65,6 +67,9 @@ var denials = map[Action]*kerr.Error{UseGroup: kerr.GroupAuthorizationFailed, Tr
 
 // authorise returns an error if the client lacks a permission.
 func (r *request) authorise(action Action, name string) error {
+	if r.log == nil { // The broker has no ACLs, and nothing that they protect.
+		return streamlog.ErrNotLeader
+	}
 	if r.may(action, name) {
 		return nil
 	}
@@ -113,6 +118,6 @@ func (r *request) administer(action Action, name, detail string, dryRun bool, ch
 }
 
 func (r *request) audit(e AuditEvent) {
-	e.Request, e.Who, e.From = kmsg.NameForKey(r.body.Key()), r.login.principal, r.socket.RemoteAddr().String()
+	e.Request, e.Who, e.From = kmsg.NameForKey(r.body.Key()), r.login.principal, r.from
 	r.o.Audit(e)
 }

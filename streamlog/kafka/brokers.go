@@ -5,9 +5,11 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
 )
 
-// Replica is a machine that stores the log. All partitions have the same replicas, because they share their files.
+// Replica is a machine that stores the broker's log. The partitions of a log share their files, and thus their replicas.
 type Replica struct {
 	ID              int32
 	InSync, Offline bool
@@ -39,7 +41,7 @@ func (p placement) includes(assigned []int32) bool {
 
 // brokers returns the live brokers, at the addresses of the client's listener.
 func (c *connection) brokers() []kmsg.MetadataResponseBroker {
-	all := []kmsg.MetadataResponseBroker{{NodeID: c.o.BrokerID, Host: c.host, Port: c.port}}
+	all := []kmsg.MetadataResponseBroker{{NodeID: c.o.BrokerID, Host: c.hostname, Port: c.port}}
 	if c.listener.Peers == nil {
 		return all
 	}
@@ -50,4 +52,31 @@ func (c *connection) brokers() []kmsg.MetadataResponseBroker {
 		}
 	}
 	return all
+}
+
+func findBroker(all []kmsg.MetadataResponseBroker, id int32) (_ kmsg.MetadataResponseBroker, found bool) {
+	if i := slices.IndexFunc(all, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id }); i >= 0 {
+		return all[i], true
+	}
+	return kmsg.MetadataResponseBroker{NodeID: noBroker, Port: -1}, false
+}
+
+// rootBroker returns the broker that has the root, if it is among the live ones.
+func (s *Server) rootBroker(live []kmsg.MetadataResponseBroker) (_ kmsg.MetadataResponseBroker, found bool) {
+	if s.isRoot() {
+		return findBroker(live, s.o.BrokerID)
+	}
+	id := s.brokerOf(s.log.OwnerOf(streamlog.Root))
+	if id == s.o.BrokerID { // The root has just left, or is being opened.
+		id = noBroker
+	}
+	return findBroker(live, id)
+}
+
+// controller returns the root's broker or else this one, which forwards requests. Some clients cannot do without a controller.
+func (s *Server) controller(live []kmsg.MetadataResponseBroker) int32 {
+	if root, found := s.rootBroker(live); found {
+		return root.NodeID
+	}
+	return s.o.BrokerID
 }

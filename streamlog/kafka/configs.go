@@ -157,6 +157,8 @@ func (r *request) configure(kind kmsg.ConfigResourceType, name string, set strea
 		return r.administer(UseGroup, name, detail, dryRun, func() error { return r.configureGroup(name, set, reset, dryRun) })
 	case kind == kmsg.ConfigResourceTypeBroker && name == "":
 		return r.administer(Manage, "*", detail, dryRun, func() error { return r.configureDefaults(set, reset, dryRun) })
+	case kind == kmsg.ConfigResourceTypeBroker && onlyThrottles(set, reset):
+		return r.authoriseMoves()
 	case kind != kmsg.ConfigResourceTypeTopic:
 		return errorf(kerr.InvalidRequest, "a client can configure only topics, groups and the defaults of all brokers (--entity-type brokers --entity-default)")
 	}

@@ -34,7 +34,14 @@ const (
 
 // connection is the state of one client. Apart from the socket and the queue, only the reading goroutine uses it.
 type connection struct {
+	// Server is the first of shards. Both, and spread, are chosen again for each request.
 	*Server
+	shards *shardSet
+	spread bool
+	// impatientUntil is when requests wait for moves again.
+	impatientUntil time.Time
+	// from is the address of the client.
+	from    string
 	serving context.Context
 	socket  net.Conn
 	in      *bufio.Reader
@@ -72,11 +79,14 @@ type request struct {
 	memory      reservation
 	frame       *buffer
 	frameMemory reservation
+	moveWait    *moveWait
+	// uncreated has the reasons why topics could not be created automatically.
+	uncreated map[string]error
 }
 
-func (s *Server) serveConnection(serving context.Context, socket net.Conn) {
+func (h *host) serveConnection(serving context.Context, socket net.Conn) {
 	ctx, cancel := context.WithCancelCause(serving)
-	c := &connection{Server: s, serving: serving, socket: socket, close: cancel}
+	c := &connection{Server: h.vacant, from: socket.RemoteAddr().String(), serving: serving, socket: socket, close: cancel}
 	c.useListener(listenerName(serving))
 	if c.listener.TLS != nil {
 		c.socket = tls.Server(socket, c.listener.TLS)
@@ -161,6 +171,9 @@ func (c *connection) serveRequest(ctx context.Context) error {
 	if err := c.read(frame, r.frameMemory); err != nil {
 		return err
 	}
+	if err := c.chooseServer(); err != nil {
+		return err
+	}
 	if c.login.step == awaitingBareToken {
 		return c.authenticateBare(frame)
 	}
@@ -201,7 +214,23 @@ func (c *connection) admit(size int, key kmsg.Key) error {
 	return nil
 }
 
+var errVersion = errors.New("not supported; use a client for Kafka 0.11 or later")
+
 func (r *request) execute(frame []byte) error {
+	defer r.memory.release()
+	api, err := r.decode(frame)
+	if errors.Is(err, errVersion) && r.body.Key() == kmsg.ApiVersions.Int16() {
+		r.respond(r.supportedVersions(kerr.UnsupportedVersion.Code)) // in version 0, which every client can read
+		return nil
+	} else if err != nil {
+		return err
+	}
+	r.watchForHang()
+	return r.dispatch(api, frame)
+}
+
+// decode fills in the request. The caller must release its memory, also after an error.
+func (r *request) decode(frame []byte) (*api, error) {
 	header := kbin.Reader{Src: frame}
 	key := kmsg.Key(header.Int16())
 	version := header.Int16()
@@ -210,51 +239,41 @@ func (r *request) execute(frame []byte) error {
 	if id := header.NullableString(); id != nil {
 		r.clientID = *id
 	}
-	if !header.Ok() {
-		return errors.New("malformed request header")
-	}
 	api := apis()[key]
+	if !header.Ok() || api == nil {
+		return nil, errors.New("malformed request header")
+	}
 	if version < api.min || version > api.max {
-		if key != kmsg.ApiVersions {
-			return fmt.Errorf("version %d of %s is not supported; use a client for Kafka 0.11 or later", version, key.Name())
-		}
-		r.respond(supportedVersions(kerr.UnsupportedVersion.Code)) // in version 0, which every client can read
-		return nil
+		return nil, fmt.Errorf("version %d of %s is %w", version, key.Name(), errVersion)
 	}
 	r.body.SetVersion(version)
 	body, elements, err := api.shape.check(header.Src, r.body)
 	if err == nil {
 		r.memory, err = r.elements.reserve(r.ctx, elements*elementSize)
 	}
-	defer r.memory.release()
 	if err == nil {
 		err = r.body.ReadFrom(body)
 	}
 	if err != nil {
-		return fmt.Errorf("decoding version %d of %s: %w", version, key.Name(), err)
+		return nil, fmt.Errorf("decoding version %d of %s: %w", version, key.Name(), err)
 	}
-	r.watchForHang()
-	if key == kmsg.ListOffsets || key == kmsg.OffsetForLeaderEpoch || key == kmsg.OffsetFetch {
-		if err := r.log.Confirm(r.ctx); err != nil {
-			return err
-		}
+	return api, nil
+}
+
+func (r *request) awaitListing() error {
+	select {
+	case r.listings <- struct{}{}:
+		return nil
+	case <-r.ctx.Done():
+		return r.ctx.Err()
 	}
-	if api.listing {
-		return r.serveListing(api)
-	}
-	if resp := api.handle(r); resp != nil {
-		r.respond(resp)
-	}
-	return nil
 }
 
 // serveListing answers a request whose response can be far larger than the request.
 func (r *request) serveListing(api *api) error {
 	r.releaseFrame()
-	select {
-	case r.listings <- struct{}{}:
-	case <-r.ctx.Done():
-		return r.ctx.Err()
+	if err := r.awaitListing(); err != nil {
+		return err
 	}
 	out := r.encode(nil, api.handle(r))
 	memory, err := r.responses.reserve(r.ctx, cap(out))

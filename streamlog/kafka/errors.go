@@ -30,6 +30,9 @@ var kinds = []struct {
 	kind *kerr.Error
 }{
 	{streamlog.ErrNotFound, kerr.UnknownTopicOrPartition},
+	{streamlog.ErrNotLeader, kerr.NotLeaderForPartition},
+	{streamlog.ErrNoMove, kerr.NoReassignmentInProgress},
+	{streamlog.ErrTxnEnding, kerr.ConcurrentTransactions},
 	{streamlog.ErrExists, kerr.TopicAlreadyExists},
 	{streamlog.ErrInvalidName, kerr.InvalidTopicException},
 	{streamlog.ErrInvalidPartitions, kerr.InvalidPartitions},
@@ -84,7 +87,7 @@ func message(err error) *string {
 
 // groupCode is for requests to the group coordinator, for which clients do not retry a storage error.
 func groupCode(err error) int16 {
-	if c := code(err); c != kerr.KafkaStorageError.Code {
+	if c := code(err); c != kerr.KafkaStorageError.Code && !misdirected(c) {
 		return c
 	}
 	return kerr.CoordinatorNotAvailable.Code

@@ -1,12 +1,12 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weirflow/weir/streamlog"
@@ -22,6 +22,9 @@ const (
 	fetchPatience = time.Second
 	maxFetchWait  = 30 * time.Second
 	readCommitted = 1
+	// From these versions on, a fetch names its topics by their ids, and is told of new leaders.
+	fetchByID      = 13
+	fetchWithHints = 16
 )
 
 // fetch is a fetch request in progress. It measures the available batches by their index, reserves memory, reads the
@@ -29,7 +32,8 @@ const (
 type fetch struct {
 	*request
 	session *fetchSession
-	reader  *streamlog.Reader
+	readers readers
+	hints   leaderHints
 	// bytes is the size of the measured batches. urgent means that waiting for more is pointless.
 	bytes              int
 	urgent, outOfRange bool
@@ -44,8 +48,7 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	if session.id == 0 {
 		defer session.unwatch()
 	}
-	f := fetch{request: r, session: session, reader: r.log.NewReader()}
-	f.reader.Committed = session.committed
+	f := fetch{request: r, session: session, readers: readers{committed: session.committed}}
 	limit := r.fetchLimit(min(int(req.MaxBytes), maxFetch))
 	f.await(req, limit)
 	if err := f.answer(limit); err != nil {
@@ -55,14 +58,12 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 }
 
 func (f *fetch) answer(limit int) error {
-	if f.outOfRange { // The consumer may be ahead of a former leader, and would reset its offset.
-		if err := f.log.Confirm(f.ctx); err != nil {
-			return err
-		}
-	}
 	memory, err := f.reserve(limit)
 	if err != nil {
 		return err
+	}
+	if f.outOfRange {
+		f.confirmRanges()
 	}
 	records := newLoan(memory, f.bytes)
 	defer records.end()
@@ -71,6 +72,16 @@ func (f *fetch) answer(limit int) error {
 		f.lastLargeRead.Store(int64(time.Since(f.started)))
 	}
 	return f.send(parts, records)
+}
+
+// confirmRanges keeps a consumer that is ahead of a former leader from resetting its offset.
+func (f *fetch) confirmRanges() {
+	confirmed := confirmations{}
+	for _, p := range f.session.inTurn() {
+		if errors.Is(p.err, streamlog.ErrOutOfRange) && confirmed.confirm(f.request, p.at) != nil {
+			p.err = streamlog.ErrNotLeader
+		}
+	}
 }
 
 // reserve gets the memory for the records. Slow consumers cannot keep that memory (see [loan]), but reads from an
@@ -106,7 +117,11 @@ func (f *fetch) await(req *kmsg.FetchRequest, limit int) {
 	if ready() || req.MaxWaitMillis <= 0 {
 		return
 	}
-	f.session.watch(f.log)
+	f.session.watch(f.shards)
+	var replaced <-chan struct{}
+	if f.spread {
+		replaced = f.shards.replaced
+	}
 	timeout := time.NewTimer(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
 	defer timeout.Stop()
 	var contention <-chan time.Time
@@ -117,7 +132,12 @@ func (f *fetch) await(req *kmsg.FetchRequest, limit int) {
 	}
 	for done := ready(); !done; {
 		select {
-		case <-f.session.watcher.Changed():
+		case <-f.session.watchers.changed():
+			done = ready()
+		case <-replaced:
+			f.shards = f.current.Load()
+			replaced = f.shards.replaced
+			f.session.watch(f.shards)
 			done = ready()
 		case <-contention:
 			done = f.memory.wanted()
@@ -143,22 +163,28 @@ func (s *fetchSession) inTurn() iter.Seq2[int, *fetchPart] {
 // measure divides the limit among the partitions. The first batch is included even if it exceeds the limits, so that the
 // consumer makes progress (KIP-74).
 func (f *fetch) measure(limit int) {
-	defer f.reader.Close()
+	defer f.readers.close()
+	f.moveWait = nil
 	f.bytes = 0
 	f.urgent = false
 	var checked *fetchPart
 	var denied error
 	for i, p := range f.session.inTurn() {
-		if w := f.session.watcher; w != nil && !w.TakeChange(i) && p.quiet {
+		if !f.session.watchers.takeChange(i) && p.quiet {
 			continue
 		}
-		if checked == nil || checked.name.Stream != p.name.Stream {
+		if checked == nil || !checked.sameTopic(p) {
 			checked = p
-			denied = f.authorise(Consume, p.name.Stream)
+			denied = f.checkTopic(p)
 		}
 		p.extract = streamlog.Extract{}
-		if p.err = cmp.Or(denied, f.checkEpoch(p.name, p.leaderEpoch)); p.err == nil {
-			p.extract, p.err = f.reader.Measure(p.name, p.offset, min(p.maxBytes, limit-f.bytes))
+		p.err = denied
+		if p.err == nil {
+			p.at, _, p.err = f.leaderFor(p.name, p.leaderEpoch)
+		}
+		if p.err == nil {
+			p.extract, p.err = f.readers.of(p.at).Measure(p.name, p.offset, min(p.maxBytes, limit-f.bytes))
+			p.err = p.at.readError(p.err)
 		}
 		if f.bytes == 0 && p.extract.Bytes == 0 {
 			p.extract.Bytes = p.extract.NextBytes
@@ -170,19 +196,32 @@ func (f *fetch) measure(limit int) {
 	}
 }
 
+// checkTopic returns nil if the client may consume a topic, and its id, if any, still has the name.
+func (f *fetch) checkTopic(p *fetchPart) error {
+	if f.session.byID && f.log != nil {
+		if st, ok := f.log.Catalog().ByID[p.topicID]; !ok || st.Name != p.name.Stream {
+			return kerr.UnknownTopicID
+		}
+	}
+	return f.authorise(Consume, p.name.Stream)
+}
+
 // read reads the measured batches, and returns the partitions about which the client has something to learn.
 func (f *fetch) read(into *loan) (parts []*fetchPart) {
-	defer f.reader.Close()
+	defer f.readers.close()
 	starved := -1
 	for i, p := range f.session.inTurn() {
 		if p.extract.Bytes > 0 {
-			into.data, p.extract, p.err = f.reader.Read(into.data, p.name, p.offset, p.extract.Bytes)
+			into.data, p.extract, p.err = f.readers.of(p.at).Read(into.data, p.name, p.offset, p.extract.Bytes)
+			p.err = p.at.readError(p.err)
 		} else if p.extract.NextBytes > 0 && starved < 0 {
 			starved = i
 		}
 		if p.err != nil && !errors.Is(p.err, streamlog.ErrOutOfRange) {
 			p.extract = streamlog.Extract{Range: streamlog.Range{Start: -1, End: -1}, Stable: -1}
-			f.warn("cannot serve a fetch", "client", f.socket.RemoteAddr(), "err", p.err) // the response has no message
+			if !misdirected(code(p.err)) {
+				f.warn("cannot serve a fetch", "client", f.from, "err", p.err) // the response has no message
+			}
 		}
 		status := partitionStatus{p.extract.Range, p.extract.Stable, p.err == nil}
 		if p.extract.Bytes > 0 || p.err != nil || status != p.reported {

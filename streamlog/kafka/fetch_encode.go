@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/batch"
 )
 
@@ -16,7 +16,7 @@ const pieceSize = 256 << 10
 type piece struct {
 	// after is the number of the envelope's bytes that precede it.
 	after    int
-	from     streamlog.Partition
+	from     *fetchPart
 	offset   int64
 	size     int
 	checksum uint32
@@ -64,16 +64,21 @@ func (f *fetch) encodeEnvelope(empty []byte, parts []*fetchPart, records []byte)
 	for len(parts) > 0 {
 		topic := sameTopic(parts)
 		parts = parts[len(topic):]
-		e.string(topic[0].name.Stream)
+		if e.version >= fetchByID {
+			e.bytes = append(e.bytes, topic[0].topicID[:]...)
+		} else {
+			e.string(topic[0].name.Stream)
+		}
 		e.length(len(topic))
 		for _, p := range topic {
 			e.partition(p, unlisted[:p.extract.Bytes], f.session.committed)
+			e.leader(f.hints.leaderOf(f.request, p.name, code(p.err)))
 			unlisted = unlisted[p.extract.Bytes:]
 			p.extract.Aborted = nil // The session has no memory for them.
 		}
 		e.noTags()
 	}
-	e.noTags()
+	e.endpoints(f.hints.named)
 	binary.BigEndian.PutUint32(e.bytes, uint32(len(e.bytes)+len(records)-4))
 	return e
 }
@@ -81,7 +86,7 @@ func (f *fetch) encodeEnvelope(empty []byte, parts []*fetchPart, records []byte)
 // sameTopic returns the leading partitions that belong to one topic.
 func sameTopic(parts []*fetchPart) []*fetchPart {
 	n := 1
-	for n < len(parts) && parts[n].name.Stream == parts[0].name.Stream {
+	for n < len(parts) && parts[n].sameTopic(parts[0]) {
 		n++
 	}
 	return parts[:n]
@@ -111,11 +116,47 @@ func (e *envelope) partition(p *fetchPart, records []byte, committed bool) {
 	e.length(len(records))
 	for offset := p.offset; len(records) > 0; {
 		size, checksum, end := cutPiece(records)
-		e.pieces = append(e.pieces, piece{len(e.bytes), p.name, offset, size, checksum})
+		e.pieces = append(e.pieces, piece{len(e.bytes), p, offset, size, checksum})
 		records = records[size:]
 		offset = end
 	}
-	e.noTags()
+}
+
+// leader writes the tagged fields of a partition.
+func (e *envelope) leader(id, epoch int32) {
+	if id == noBroker || e.version < fetchWithHints {
+		e.noTags()
+		return
+	}
+	const currentLeaderTag = 1
+	value := envelope{flexible: true}
+	value.int32(id)
+	value.int32(epoch)
+	value.noTags()
+	e.oneTag(currentLeaderTag, value.bytes)
+}
+
+// endpoints writes the tagged fields of the response.
+func (e *envelope) endpoints(brokers []kmsg.MetadataResponseBroker) {
+	if len(brokers) == 0 || e.version < fetchWithHints {
+		e.noTags()
+		return
+	}
+	const nodeEndpointsTag = 0
+	value := envelope{flexible: true}
+	value.length(len(brokers))
+	for _, b := range brokers {
+		value.int32(b.NodeID)
+		value.string(b.Host)
+		value.int32(b.Port)
+		value.length(-1) // no rack
+		value.noTags()
+	}
+	e.oneTag(nodeEndpointsTag, value.bytes)
+}
+
+func (e *envelope) oneTag(tag byte, value []byte) {
+	e.bytes = append(kbin.AppendUvarint(append(e.bytes, 1, tag), uint32(len(value))), value...)
 }
 
 func (e *envelope) int32(n int32) { e.bytes = kbin.AppendInt32(e.bytes, n) }

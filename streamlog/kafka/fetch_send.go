@@ -108,12 +108,12 @@ func (s *sender) readAgain(p piece, done int) error {
 		return err
 	}
 	s.records = newLoan(memory, p.size)
-	reader := s.log.NewReader()
+	reader := p.from.at.log.NewReader() // It follows a partition that has moved meanwhile.
 	defer reader.Close()
 	reader.Committed = s.session.committed
-	data, _, err := reader.Read(s.records.data, p.from, p.offset, p.size)
+	data, _, err := reader.Read(s.records.data, p.from.name, p.offset, p.size)
 	if size, checksum, _ := cutPiece(data); size != p.size || checksum != p.checksum {
-		return fmt.Errorf("reading the records of %s again for a slow consumer: %w", p.from, cmp.Or(err, errRecordsChanged))
+		return fmt.Errorf("reading the records of %s again for a slow consumer: %w", p.from.name, cmp.Or(err, errRecordsChanged))
 	}
 	s.records.data = data[done:]
 	return nil

@@ -30,19 +30,36 @@ type fetchSession struct {
 	// epoch is that of the next request.
 	id, epoch int32
 	committed bool
-	parts     []fetchPart
+	// byID means that the requests name topics by their ids. catalog is the one in which all were last looked up.
+	byID    bool
+	catalog *streamlog.Catalog
+	parts   []fetchPart
 	// index has the positions in parts. A temporary session may have none.
-	index map[streamlog.Partition]int
+	index map[fetchKey]int
 	// first is the partition that the next response serves first.
 	first int
-	// watcher is nil, or has the partitions in the order of parts.
-	watcher *streamlog.Watcher
+	// watchers have the partitions in the order of parts, in the shards of watched. Both may be nil.
+	watchers watchers
+	watched  *shardSet
 	// size is the session's memory, and charged is how much of that has been admitted.
 	size, charged int64
 }
 
+// fetchKey identifies a partition. A request has either the name or the id of its topic.
+type fetchKey struct {
+	name    streamlog.Partition
+	topicID [16]byte
+}
+
+func (p *fetchPart) sameTopic(other *fetchPart) bool {
+	return p.name.Stream == other.name.Stream && p.topicID == other.topicID
+}
+
 type fetchPart struct {
-	name        streamlog.Partition
+	// fetchKey also has the name that an id stands for, if that is known.
+	fetchKey
+	// at is the leader at the latest measurement.
+	at          *Server
 	offset      int64
 	maxBytes    int
 	leaderEpoch int32
@@ -66,11 +83,12 @@ func (r *request) fetchSessionFor(req *kmsg.FetchRequest) (*fetchSession, error)
 		return r.continueFetchSession(req)
 	}
 	r.closeFetchSession(req.SessionID)
-	s := new(fetchSession)
+	s := &fetchSession{byID: req.Version >= fetchByID}
 	if req.SessionEpoch == newSession {
-		s.index = map[streamlog.Partition]int{}
+		s.index = map[fetchKey]int{}
 	}
 	s.update(req)
+	s.resolve(r.log)
 	if len(s.index) > 0 && r.chargeFetchSession(s) {
 		if len(r.fetchSessions) == maxFetchSessions {
 			r.closeFetchSession(r.fetchSessions[0].id)
@@ -92,8 +110,12 @@ func (r *request) continueFetchSession(req *kmsg.FetchRequest) (*fetchSession, e
 	if s.epoch != req.SessionEpoch {
 		return nil, kerr.InvalidFetchSessionEpoch
 	}
+	if s.byID != (req.Version >= fetchByID) {
+		return nil, kerr.FetchSessionTopicIDError
+	}
 	s.update(req)
 	s.forget(req.ForgottenTopics)
+	s.resolve(r.log)
 	switch {
 	case !r.chargeFetchSession(s):
 		r.closeFetchSession(s.id)
@@ -101,7 +123,7 @@ func (r *request) continueFetchSession(req *kmsg.FetchRequest) (*fetchSession, e
 	case len(s.parts) == 0:
 		r.closeFetchSession(s.id)
 	default:
-		s.watch(r.log)
+		s.watch(r.shards)
 	}
 	return s, nil
 }
@@ -111,7 +133,7 @@ func (c *connection) chargeFetchSession(s *fetchSession) bool {
 		return true
 	}
 	if err := c.sessionTable.add(c.token, s.size-s.charged); err != nil {
-		c.warn("a consumer fetches without a session", "client", c.socket.RemoteAddr(), "err", err)
+		c.warn("a consumer fetches without a session", "client", c.from, "err", err)
 		return false
 	}
 	s.charged = s.size
@@ -141,7 +163,7 @@ func (s *fetchSession) update(req *kmsg.FetchRequest) {
 	}
 	for _, t := range req.Topics {
 		for _, in := range t.Partitions {
-			p := s.part(streamlog.Partition{Stream: t.Topic, Index: in.Partition})
+			p := s.part(fetchKey{streamlog.Partition{Stream: t.Topic, Index: in.Partition}, t.TopicID})
 			p.offset = in.FetchOffset
 			p.maxBytes = int(in.PartitionMaxBytes)
 			p.leaderEpoch = in.CurrentLeaderEpoch
@@ -150,24 +172,39 @@ func (s *fetchSession) update(req *kmsg.FetchRequest) {
 	}
 }
 
+// resolve looks up the names of topic ids. The log may be nil.
+func (s *fetchSession) resolve(log *streamlog.Log) {
+	if !s.byID || log == nil {
+		return
+	}
+	if catalog := log.Catalog(); catalog != s.catalog {
+		s.catalog = catalog
+		s.unwatch()
+		for i := range s.parts {
+			s.parts[i].name.Stream = catalog.ByID[s.parts[i].topicID].Name
+		}
+	}
+}
+
 // part finds or adds a partition.
-func (s *fetchSession) part(name streamlog.Partition) *fetchPart {
-	if at, ok := s.index[name]; ok {
+func (s *fetchSession) part(key fetchKey) *fetchPart {
+	if at, ok := s.index[key]; ok {
 		return &s.parts[at]
 	}
 	s.unwatch()
 	if s.index != nil {
-		s.index[name] = len(s.parts)
+		s.index[key] = len(s.parts)
 	}
-	s.size += fetchPartSize + int64(len(name.Stream))
-	s.parts = append(s.parts, fetchPart{name: name})
+	s.size += fetchPartSize + int64(len(key.name.Stream))
+	s.catalog = nil
+	s.parts = append(s.parts, fetchPart{fetchKey: key})
 	return &s.parts[len(s.parts)-1]
 }
 
 func (s *fetchSession) forget(topics []kmsg.FetchRequestForgottenTopic) {
 	for _, t := range topics {
 		for _, i := range t.Partitions {
-			delete(s.index, streamlog.Partition{Stream: t.Topic, Index: i})
+			delete(s.index, fetchKey{streamlog.Partition{Stream: t.Topic, Index: i}, t.TopicID})
 		}
 	}
 	if len(s.index) == len(s.parts) {
@@ -176,19 +213,23 @@ func (s *fetchSession) forget(topics []kmsg.FetchRequestForgottenTopic) {
 	s.unwatch()
 	old := *s
 	s.parts = make([]fetchPart, 0, len(old.index))
-	s.index = make(map[streamlog.Partition]int, len(old.index))
+	s.index = make(map[fetchKey]int, len(old.index))
 	s.size = 0
 	s.first = 0
 	for _, p := range old.inTurn() {
-		if _, kept := old.index[p.name]; kept {
-			*s.part(p.name) = *p
+		key := p.fetchKey
+		if s.byID {
+			key.name.Stream = ""
+		}
+		if _, kept := old.index[key]; kept {
+			*s.part(key) = *p
 		}
 	}
 }
 
-// watch gives the session a current watcher.
-func (s *fetchSession) watch(log *streamlog.Log) {
-	if s.watcher != nil && !s.watcher.Outdated() {
+// watch gives the session current watchers.
+func (s *fetchSession) watch(shards *shardSet) {
+	if s.watched == shards && !slices.ContainsFunc(s.watchers, (*streamlog.Watcher).Outdated) {
 		return
 	}
 	s.unwatch()
@@ -197,12 +238,12 @@ func (s *fetchSession) watch(log *streamlog.Log) {
 		names[i] = s.parts[i].name
 		s.parts[i].quiet = false
 	}
-	s.watcher = log.Watch(names)
+	s.watchers = shards.watch(names)
+	s.watched = shards
 }
 
 func (s *fetchSession) unwatch() {
-	if s.watcher != nil {
-		s.watcher.Close()
-		s.watcher = nil
-	}
+	s.watchers.close()
+	s.watchers = nil
+	s.watched = nil
 }

@@ -60,9 +60,10 @@ func TestFetchVersions(t *testing.T) {
 		}
 		req := fetchFrom(0)
 		req.IsolationLevel = isolation
+		req.Topics[0].TopicID = must(b.log.Stream("t")).ID
 		for req.Version = apis()[kmsg.Fetch].min; req.Version <= apis()[kmsg.Fetch].max; req.Version++ {
 			frame := (&request{body: req, correlation: 1}).encode(nil,
-				&kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Topic: "t", Partitions: []kmsg.FetchResponseTopicPartition{want}}}})
+				&kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Topic: "t", TopicID: req.Topics[0].TopicID, Partitions: []kmsg.FetchResponseTopicPartition{want}}}})
 			got := make([]byte, len(frame))
 			w.send(req)
 			must(io.ReadFull(w, got))
@@ -159,7 +160,7 @@ func TestFetchSession(t *testing.T) {
 		synctest.Wait()
 		b.equal(b.sessionTable.report().Total, 0)
 
-		b.sessionTable.limit.Size = 1
+		b.sessionTable.mu.limit.Size = 1
 		w = b.connect()
 		epoch = newSession
 		expect(fetchFrom(0), "[0:0-1+]")

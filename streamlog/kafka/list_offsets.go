@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"cmp"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,16 +15,20 @@ const (
 )
 
 func (r *request) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
-	reader := r.log.NewReader()
-	defer reader.Close()
-	reader.Committed = req.IsolationLevel == readCommitted
+	from := readers{committed: req.IsolationLevel == readCommitted}
+	defer from.close()
+	confirmed := confirmations{}
 	resp := kmsg.NewPtrListOffsetsResponse()
 	for _, t := range req.Topics {
 		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
-			found, err := r.findOffset(reader, name, p.Timestamp)
-			err = cmp.Or(err, r.checkEpoch(name, p.CurrentLeaderEpoch))
+			var found streamlog.Timestamped
+			at, _, err := r.confirmedLeader(confirmed, name, p.CurrentLeaderEpoch)
+			if err == nil {
+				found, err = at.findOffset(from.of(at), name, p.Timestamp)
+				err = at.readError(err)
+			}
 			out := kmsg.NewListOffsetsResponseTopicPartition()
 			out.Partition = p.Partition
 			out.ErrorCode = code(err)
@@ -42,10 +44,10 @@ func (r *request) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 	return resp
 }
 
-func (r *request) findOffset(reader *streamlog.Reader, in streamlog.Partition, timestamp int64) (streamlog.Timestamped, error) {
-	offsets, err := r.log.Range(in)
+func (s *Server) findOffset(reader *streamlog.Reader, in streamlog.Partition, timestamp int64) (streamlog.Timestamped, error) {
+	offsets, stable, err := s.log.LocalRange(in)
 	if reader.Committed {
-		offsets, err = r.log.StableRange(in)
+		offsets.End = stable
 	}
 	switch {
 	case timestamp == latestOffset:
@@ -60,31 +62,30 @@ func (r *request) findOffset(reader *streamlog.Reader, in streamlog.Partition, t
 	return reader.FirstAt(in, timestamp)
 }
 
-// checkEpoch rejects a request that was meant for an earlier or a later leader. A negative epoch matches any leader.
-func (s *Server) checkEpoch(of streamlog.Partition, known int32) error {
-	if known < 0 || known == s.leaderEpoch {
-		return nil
+// confirmedLeader is like leaderFor, for requests that must not report outdated offsets.
+func (r *request) confirmedLeader(confirmed confirmations, name streamlog.Partition, known int32) (*Server, int32, error) {
+	at, epoch, err := r.leaderFor(name, known)
+	if err == nil {
+		err = confirmed.confirm(r, at)
 	}
-	if _, err := s.log.Range(of); err != nil {
-		return err
-	}
-	if known < s.leaderEpoch {
-		return kerr.FencedLeaderEpoch
-	}
-	return kerr.UnknownLeaderEpoch
+	return at, epoch, err
 }
 
 // offsetForLeaderEpoch returns the current end for every epoch so far, because no leader has truncated the partition.
 func (r *request) offsetForLeaderEpoch(req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	confirmed := confirmations{}
 	for _, t := range req.Topics {
 		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
-			offsets, err := r.log.Range(name)
-			err = cmp.Or(err, r.checkEpoch(name, p.CurrentLeaderEpoch))
+			var offsets streamlog.Range
+			at, epoch, err := r.confirmedLeader(confirmed, name, p.CurrentLeaderEpoch)
+			if err == nil {
+				offsets, _, err = at.log.LocalRange(name)
+			}
 			out := kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: p.Partition, ErrorCode: code(err), LeaderEpoch: -1, EndOffset: -1}
-			if err == nil && p.LeaderEpoch >= 0 && p.LeaderEpoch <= r.leaderEpoch {
+			if err == nil && p.LeaderEpoch >= 0 && p.LeaderEpoch <= epoch {
 				out.LeaderEpoch = p.LeaderEpoch
 				out.EndOffset = offsets.End
 			}

@@ -53,10 +53,11 @@ func awaitEnd(ctx context.Context) { <-ctx.Done() }
 
 // origin is what a connection knows about the way by which its client has arrived.
 type origin struct {
-	listener Listener
-	// host and port are the advertised address of the listener.
-	host string
-	port int32
+	listener     Listener
+	listenerName string
+	// hostname and port are the advertised address of the listener.
+	hostname string
+	port     int32
 	// relayed is set if another broker has described the client.
 	relayed *relayHeader
 }
@@ -64,7 +65,8 @@ type origin struct {
 func (c *connection) useListener(name string) bool {
 	var known bool
 	c.listener, known = c.o.listener(name)
-	c.host, c.port, _ = splitAddress(c.listener.Advertise)
+	c.listenerName = name
+	c.hostname, c.port, _ = splitAddress(c.listener.Advertise)
 	return known
 }
 

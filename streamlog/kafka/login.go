@@ -86,7 +86,7 @@ func (c *connection) logInByCertificate() error {
 	if name == "" {
 		err = errors.New("the client's certificate belongs to an agent or has no common name; create one with weir tls cert --role client")
 	}
-	c.o.Audit(AuditEvent{Request: "Certificate", Subject: name, From: c.socket.RemoteAddr().String(), Err: err, Denied: true})
+	c.o.Audit(AuditEvent{Request: "Certificate", Subject: name, From: c.from, Err: err, Denied: true})
 	return err
 }
 
@@ -146,7 +146,7 @@ func (c *connection) authenticate(text string) (reply string, err error) {
 		reply, err = c.finishSCRAM(text)
 	}
 	if err != nil {
-		c.o.Audit(AuditEvent{Request: kmsg.SASLAuthenticate.Name(), Subject: c.login.claimed, From: c.socket.RemoteAddr().String(), Err: err, Denied: true})
+		c.o.Audit(AuditEvent{Request: kmsg.SASLAuthenticate.Name(), Subject: c.login.claimed, From: c.from, Err: err, Denied: true})
 	}
 	return reply, err
 }
@@ -168,16 +168,26 @@ func (c *connection) beginSCRAM(first string) (string, error) {
 	}
 	claimed, exists := c.o.Users.Named(exchange.User)
 	c.login.claimed = claimed.Name
-	credential, ok := c.credential(claimed, mechanism)
+	stored, err := c.password(passwordKey(mechanism, claimed.Name))
+	if err != nil {
+		c.abandon(err) // Clients do not retry a login that was refused.
+		return "", err
+	}
+	credential, ok := credentialOf(claimed, mechanism, stored)
 	if !exists || !ok {
 		return "", errPassword
 	}
 	c.login.exchange = exchange
-	c.login.identify = func() (Principal, bool) {
-		current, ok := c.o.Users.Named(claimed.Name)
-		return current, ok && current.ID == claimed.ID
-	}
+	c.login.identify = c.tokenWith(claimed.Name, claimed.ID)
 	return exchange.Challenge(credential), nil
+}
+
+// tokenWith returns a function that finds a token, but not a later one with the same name.
+func (h *host) tokenWith(name, id string) func() (Principal, bool) {
+	return func() (Principal, bool) {
+		current, ok := h.o.Users.Named(name)
+		return current, ok && current.ID == id
+	}
 }
 
 func (c *connection) finishSCRAM(final string) (string, error) {

@@ -15,6 +15,7 @@ import (
 func TestManual(t *testing.T) {
 	reference := string(must(os.ReadFile("../../docs/reference/kafka-protocol.md")))
 	table, _, _ := strings.Cut(strings.ToLower(reference), "## settings")
+	table = strings.Replace(table, "alterpartitionreassignments", "alterpartitionassignments", 1) // as kmsg calls it
 	for key, a := range apis() {
 		row := fmt.Sprintf("| %s | %d–%d |", key.Name(), a.min, a.max)
 		if a.min == a.max {

@@ -45,6 +45,10 @@ func (c *coordinator) with(f func(*group.Coordinator, time.Time)) {
 
 // expireMembers removes the members that time out, and the offsets of unused groups, until ctx ends.
 func (s *Server) expireMembers(ctx context.Context) {
+	if !s.isRoot() {
+		awaitEnd(ctx)
+		return
+	}
 	for _, name := range s.log.Groups() {
 		if s.hasMembers(name) { // They may time out before the first check.
 			s.log.KeepOffsets(name)
@@ -89,9 +93,14 @@ func (r *request) inGroup(name string, f func(*group.Coordinator, time.Time) int
 }
 
 func (r *request) findCoordinator(req *kmsg.FindCoordinatorRequest) kmsg.Response {
-	resp := &kmsg.FindCoordinatorResponse{NodeID: r.o.BrokerID, Host: r.host, Port: r.port}
+	root, found := r.rootBroker(r.brokers())
+	resp := &kmsg.FindCoordinatorResponse{NodeID: root.NodeID, Host: root.Host, Port: root.Port}
+	if !found {
+		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
+	}
 	for _, key := range req.CoordinatorKeys {
-		resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: r.o.BrokerID, Host: r.host, Port: r.port})
+		resp.Coordinators = append(resp.Coordinators,
+			kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: root.NodeID, Host: root.Host, Port: root.Port, ErrorCode: resp.ErrorCode})
 	}
 	return resp
 }
@@ -105,14 +114,14 @@ func (r *request) prepareJoin(name string, typ group.Type) error {
 	if r.may(UseGroup, name) {
 		r.log.KeepOffsets(name)
 	}
-	if _, known := slices.BinarySearch(r.earlierGroups, name); known && time.Since(r.started) < rejoinDelay {
-		_ = retry.Sleep(r.ctx, rejoinDelay-time.Since(r.started))
+	if _, known := slices.BinarySearch(r.earlierGroups, name); known && time.Since(r.opened) < rejoinDelay {
+		_ = retry.Sleep(r.ctx, rejoinDelay-time.Since(r.opened))
 	}
 	return cmp.Or(r.ctx.Err(), r.checkGroupType(name, typ))
 }
 
 func (r *request) client() group.Client {
-	host, _, _ := net.SplitHostPort(r.socket.RemoteAddr().String())
+	host, _, _ := net.SplitHostPort(r.from)
 	return group.Client{ID: r.clientID, Host: "/" + host, Token: r.token}
 }
 
@@ -153,6 +162,8 @@ func (r *request) await(reply <-chan kmsg.Response, unavailable kmsg.Response) k
 			return unavailable
 		}
 		return resp
+	case <-r.ended:
+		return unavailable
 	case <-r.ctx.Done():
 		return nil
 	}

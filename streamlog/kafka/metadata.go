@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+	"context"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,54 +12,60 @@ import (
 )
 
 func (r *request) metadata(req *kmsg.MetadataRequest) kmsg.Response {
+	l := r.newLayout()
 	resp := kmsg.NewPtrMetadataResponse()
-	resp.Brokers = r.brokers()
-	placed := r.placement()
+	resp.Brokers = l.live
 	resp.ClusterID = &r.clusterID
-	resp.ControllerID = r.o.BrokerID
+	resp.ControllerID = r.controller(l.live)
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for _, st := range r.log.Streams() {
-			resp.Topics = append(resp.Topics, r.topicMetadata(st, placed, nil))
+			resp.Topics = append(resp.Topics, l.topicMetadata(st, nil))
 		}
 	}
 	named := seen{}
 	for _, t := range req.Topics {
 		st, err := r.findTopic(t.Topic, t.TopicID)
-		if errors.Is(err, streamlog.ErrNotFound) && r.o.AutoCreate && (req.AllowAutoTopicCreation || req.Version < 4) {
-			st, err = r.autoCreate(st.Name)
+		if err != nil {
+			err = cmp.Or(r.uncreated[st.Name], err)
 		}
 		if err != nil || !named.again(st.Name) {
-			resp.Topics = append(resp.Topics, r.topicMetadata(st, placed, err))
+			resp.Topics = append(resp.Topics, l.topicMetadata(st, err))
 		}
 	}
 	return resp
 }
 
-func (r *request) autoCreate(name string) (st streamlog.Stream, err error) {
-	err = streamlog.ErrNotFound
-	if r.may(Create, name) && !streamlog.IsInternalName(name) {
-		st, err = r.create(streamlog.Stream{Name: name, Partitions: r.o.Partitions}, false)
+// autoCreate creates the missing topics of a request, if that is allowed. A shard other than the root forwards the creation.
+func (r *request) autoCreate(req *kmsg.MetadataRequest) {
+	if !r.o.AutoCreate || !req.AllowAutoTopicCreation && req.Version >= 4 {
+		return
 	}
-	if errors.Is(err, streamlog.ErrExists) {
-		st, err = r.log.Stream(name)
+	ctx := r.ctx
+	if !r.isRoot() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, rootPatience)
+		defer cancel()
 	}
-	if err != nil {
-		return streamlog.Stream{Name: name}, err
+	r.uncreated = map[string]error{}
+	for _, t := range req.Topics {
+		st, err := r.findTopic(t.Topic, t.TopicID)
+		if !errors.Is(err, streamlog.ErrNotFound) || !r.may(Create, st.Name) || streamlog.IsInternalName(st.Name) {
+			continue
+		}
+		_, err = r.create(ctx, streamlog.Stream{Name: st.Name, Partitions: r.o.Partitions}, false)
+		if err == nil || errors.Is(err, streamlog.ErrExists) || r.spread && kindOf(err).Retriable {
+			err = kerr.LeaderNotAvailable // as in Kafka, until the topic has reached this broker
+		}
+		r.uncreated[st.Name] = err
 	}
-	return st, nil
 }
 
-func (r *request) topicMetadata(st streamlog.Stream, placed placement, err error) kmsg.MetadataResponseTopic {
+func (l *layout) topicMetadata(st streamlog.Stream, err error) kmsg.MetadataResponseTopic {
 	t := kmsg.NewMetadataResponseTopic()
 	t.ErrorCode = code(err)
 	t.Topic = &st.Name
 	t.TopicID = st.ID
-	t.Partitions = make([]kmsg.MetadataResponseTopicPartition, st.Partitions)
-	for i := range st.Partitions {
-		t.Partitions[i] = kmsg.MetadataResponseTopicPartition{
-			Partition: i, Leader: r.o.BrokerID, LeaderEpoch: r.leaderEpoch, Replicas: placed.all, ISR: placed.inSync, OfflineReplicas: placed.offline,
-		}
-	}
+	t.Partitions = l.partitions(st)
 	return t
 }
 
@@ -83,13 +91,15 @@ func (r *request) describeCluster(req *kmsg.DescribeClusterRequest) kmsg.Respons
 		resp.ErrorCode = kerr.MismatchedEndpointType.Code
 	}
 	resp.ClusterID = r.clusterID
-	resp.ControllerID = r.o.BrokerID
-	for _, b := range r.brokers() {
+	live := r.brokers()
+	resp.ControllerID = r.controller(live)
+	for _, b := range live {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.NodeID, Host: b.Host, Port: b.Port})
 	}
 	return resp
 }
 
+// describeLogDirs lists the partitions that this broker leads.
 func (r *request) describeLogDirs(req *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	wanted := map[streamlog.Partition]bool{}
 	for _, t := range req.Topics {
@@ -99,11 +109,16 @@ func (r *request) describeLogDirs(req *kmsg.DescribeLogDirsRequest) kmsg.Respons
 	}
 	dir := kmsg.NewDescribeLogDirsResponseDir()
 	dir.Dir = "streams"
-	for _, st := range r.log.Streams() {
+	var streams []streamlog.Stream
+	if r.log != nil {
+		streams = r.log.Streams()
+	}
+	for _, st := range streams {
 		topic := kmsg.DescribeLogDirsResponseDirTopic{Topic: st.Name}
 		for i := range st.Partitions {
-			if name := (streamlog.Partition{Stream: st.Name, Index: i}); req.Topics == nil || wanted[name] {
-				topic.Partitions = append(topic.Partitions, kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: i, Size: r.log.Size(name)})
+			name := streamlog.Partition{Stream: st.Name, Index: i}
+			if at, err := r.leaderNow(name); err == nil && (req.Topics == nil || wanted[name]) {
+				topic.Partitions = append(topic.Partitions, kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: i, Size: at.log.LocalStatus(name).Bytes})
 			}
 		}
 		if topic.Partitions != nil {

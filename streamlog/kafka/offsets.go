@@ -21,7 +21,7 @@ const maxOffsetMetadata = 4096
 func (r *request) checkPartition(action Action, name streamlog.Partition) int16 {
 	err := r.authorise(action, name.Stream)
 	if err == nil {
-		_, err = r.log.Range(name)
+		_, err = r.log.Leader(name)
 	}
 	return code(err)
 }

@@ -25,13 +25,24 @@ type storedPassword struct {
 
 func passwordKey(m scram.Mechanism, user string) string { return string(m) + "/" + user }
 
-// credential returns what verifies a user's password. One that a client has set replaces that of the token file.
-func (s *Server) credential(user Principal, m scram.Mechanism) (scram.Credential, bool) {
+// credentialOf returns what verifies a user's password. One that a client has set replaces that of the token file.
+func credentialOf(user Principal, m scram.Mechanism, value []byte) (scram.Credential, bool) {
 	var stored storedPassword
-	if json.Unmarshal(s.log.Value(passwords, passwordKey(m, user.Name)), &stored) == nil && stored.Token == user.ID {
+	if json.Unmarshal(value, &stored) == nil && stored.Token == user.ID {
 		return stored.Credential, true
 	}
 	return m.Find(user.SCRAM)
+}
+
+// password returns the value of a key of passwords. A broker without a shard asks the root.
+func (c *connection) password(key string) ([]byte, error) {
+	if c.log != nil {
+		return c.log.Value(passwords, key), nil
+	}
+	if err := c.awaitRoot(c.serving); err != nil {
+		return nil, err
+	}
+	return passwordMethod.Send(c.serving, c.o.Cluster.Peers, streamlog.Root, key)
 }
 
 // describeUserSCRAMCredentials needs no permission, because Kafka's tool sends it whenever it shows the quotas of users. A
@@ -44,7 +55,7 @@ func (r *request) describeUserSCRAMCredentials(req *kmsg.DescribeUserSCRAMCreden
 	found := map[string][]kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{}
 	for _, user := range users {
 		for i, m := range scram.Mechanisms {
-			if c, ok := r.credential(user, m); ok {
+			if c, ok := credentialOf(user, m, r.log.Value(passwords, passwordKey(m, user.Name))); ok {
 				info := kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{Mechanism: int8(i + 1), Iterations: int32(c.Iterations)}
 				found[user.Name] = append(found[user.Name], info)
 			}

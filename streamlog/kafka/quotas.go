@@ -42,9 +42,10 @@ const (
 	maxQuotaName    = 512
 )
 
-// quotas throttles clients.
+// quotas throttles the clients of one broker.
 type quotas struct {
-	rates atomic.Pointer[map[quotaKey]float64]
+	rates  atomic.Pointer[map[quotaKey]float64]
+	copied streamlog.ValuesCache
 	// altering serialises changes to the rates.
 	altering sync.Mutex
 	mu       struct {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/internal/base/retry"
+	"github.com/weirflow/weir/streamlog"
 )
 
 // acceptor accepts a bounded number of clients.
@@ -83,10 +84,11 @@ const (
 	leaderPoll = 50 * time.Millisecond
 )
 
-// Router is the Kafka port of one of several brokers. While its broker leads, it passes connections to that broker's
-// [Server]. Otherwise it relays them to the leader, whose metadata then sends the clients there directly.
+// Router is the Kafka port of one of several brokers. In a spread cluster it serves every connection itself, from the shards
+// that it has at the time of each request. Before that, a broker without the root relays its connections to the leader, whose
+// metadata then sends the clients there directly.
 type Router struct {
-	*acceptor
+	*host
 	leader func() string
 	dial   func(context.Context, string) (net.Conn, error)
 	local  atomic.Pointer[localLeader]
@@ -94,8 +96,10 @@ type Router struct {
 }
 
 type localLeader struct {
+	// ctx ends the connections.
 	ctx     context.Context
-	sockets chan func(*Server)
+	ended   <-chan struct{}
+	sockets chan func()
 }
 
 type remoteLeader struct {
@@ -105,40 +109,58 @@ type remoteLeader struct {
 
 // NewRouter returns a router. leader returns the address of another broker if that one leads, and otherwise "".
 func NewRouter(o Options, leader func() string, dial func(context.Context, string) (net.Conn, error)) *Router {
-	o.EnsureDefaults()
-	return &Router{acceptor: newAcceptor(o), leader: leader, dial: dial}
+	return &Router{host: newHost(o), leader: leader, dial: dial}
 }
+
+// NewServer returns the server of a shard, for one call of Lead.
+func (r *Router) NewServer(log *streamlog.Log) (*Server, error) { return r.newServer(log) }
 
 // Serve accepts clients until ctx ends. It closes the listener and all connections before it returns.
 func (r *Router) Serve(ctx context.Context, l net.Listener) error {
 	return r.accept(ctx, l, r.watchLeader, r.route)
 }
 
-// Lead passes connections to a server until ctx ends, and returns when they are closed.
+// errLeadLost closes a connection when the only shard leaves the broker.
+var errLeadLost = fmt.Errorf("%w: %w", context.Canceled, streamlog.ErrUnreachable)
+
+// Lead serves a shard until ctx ends. If that is the cluster's only shard, it then closes the connections. Otherwise the
+// requests that still use the log end when the caller closes it.
 func (r *Router) Lead(ctx context.Context, s *Server) {
-	var goroutines sync.WaitGroup
-	defer goroutines.Wait()
-	goroutines.Go(func() { s.expireMembers(ctx) })
-	local := &localLeader{ctx, make(chan func(*Server))}
+	var background, connections sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { s.expireMembers(ctx) })
+	r.attach(s)
+	defer r.detach(s)
+	local, disconnect := newLocalLeader(ctx)
 	r.local.Store(local)
-	defer r.local.Store(nil)
-	for {
+	defer r.local.CompareAndSwap(local, nil)
+	for ctx.Err() == nil {
 		select {
 		case serve := <-local.sockets:
-			goroutines.Go(func() { serve(s) })
+			connections.Go(serve)
 		case <-ctx.Done():
-			return
 		}
+	}
+	if !r.isSpread() {
+		disconnect()
+		connections.Wait()
 	}
 }
 
+func newLocalLeader(term context.Context) (_ *localLeader, disconnect func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(term))
+	return &localLeader{ctx, term.Done(), make(chan func())}, cancel
+}
+
 // watchLeader ends the relayed connections when the leader changes, because a host that has failed does not close them.
+// It also ends them when the cluster spreads, because their clients take them for connections to this broker.
 func (r *Router) watchLeader(ctx context.Context) {
-	for ctx.Err() == nil {
+	defer awaitEnd(ctx)
+	for ctx.Err() == nil && !r.isSpread() {
 		term, end := context.WithCancel(ctx)
 		address := r.leader()
 		r.remote.Store(&remoteLeader{term, address})
-		for ctx.Err() == nil && r.leader() == address {
+		for ctx.Err() == nil && r.leader() == address && !r.isSpread() {
 			_ = retry.Sleep(ctx, 2*leaderPoll)
 		}
 		end()
@@ -148,7 +170,11 @@ func (r *Router) watchLeader(ctx context.Context) {
 func (r *Router) route(ctx context.Context, socket net.Conn) {
 	defer socket.Close()
 	for deadline := time.Now().Add(leaderWait); ctx.Err() == nil && time.Now().Before(deadline); {
-		if local := r.local.Load(); local != nil && local.serve(ctx, socket) {
+		if r.isSpread() {
+			r.serveConnection(ctx, socket)
+			return
+		}
+		if local := r.local.Load(); local != nil && local.serve(ctx, r.host, socket) {
 			return
 		}
 		if remote := r.remote.Load(); remote != nil && remote.address != "" && r.relay(remote, listenerName(ctx), socket) {
@@ -158,15 +184,17 @@ func (r *Router) route(ctx context.Context, socket net.Conn) {
 	}
 }
 
-func (l *localLeader) serve(ctx context.Context, socket net.Conn) bool {
+func (l *localLeader) serve(ctx context.Context, h *host, socket net.Conn) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)()
 	done := make(chan struct{})
 	select {
-	case l.sockets <- func(s *Server) { s.serveConnection(ctx, socket); close(done) }:
+	case l.sockets <- func() { h.serveConnection(ctx, socket); close(done) }:
 		<-done
 		return true
+	case <-l.ended:
+		return false
 	case <-ctx.Done():
 		return false
 	}

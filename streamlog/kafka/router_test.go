@@ -41,7 +41,7 @@ func TestRouter(t *testing.T) {
 		r := routers[term%2]
 		leading, resign := context.WithCancel(ctx)
 		var serving sync.WaitGroup
-		serving.Go(func() { r.Lead(leading, must(NewServer(log, r.o))) })
+		serving.Go(func() { r.Lead(leading, must(r.NewServer(log))) })
 		record, err := client.ProduceSync(ctx, &kgo.Record{Topic: "t"}).First()
 		resign()
 		serving.Wait()

@@ -1,5 +1,8 @@
-// Package kafka serves a [streamlog.Log] to Kafka clients. A topic is a stream. One broker leads all partitions
-// and coordinates all groups; any others relay their clients to it (see [Router]).
+// Package kafka serves a [streamlog.Log] to Kafka clients. A topic is a stream.
+//
+// A broker has a [Server] for each shard that it owns, and leads the partitions of those shards. The broker with the root
+// is the controller, and the coordinator of all groups and transactions. Connections belong to the broker's [Router], so
+// they outlast its shards. While the root is the only shard, the other brokers relay their clients to it.
 //
 // Each connection has a goroutine that reads and executes requests. A produce request only queues its batches, and a
 // second goroutine sends its response when they are durable. The requests that a producer has in flight therefore share
@@ -23,7 +26,6 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/weirflow/weir/streamlog"
@@ -40,6 +42,8 @@ type Options struct {
 	Peers func() map[int32]string
 	// Replicas returns the machines that store the log, of which this broker is the first. Default: only this broker.
 	Replicas func() []Replica
+	// Cluster is needed with more than one shard.
+	Cluster Cluster
 	// Listeners has the further ports by their names, which are the same on all brokers.
 	Listeners map[string]Listener
 	// CertificateUser returns the name of the token that a verified certificate stands for. It requires Users.
@@ -77,6 +81,7 @@ func (o *Options) EnsureDefaults() {
 	o.GroupMembers = cmp.Or(o.GroupMembers, group.DefaultBytes)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	o.BrokerID = cmp.Or(o.BrokerID, 1)
+	o.Cluster.ensureDefaults(o.BrokerID)
 	if o.Peers == nil {
 		o.Peers = func() map[int32]string { return nil }
 	}
@@ -85,57 +90,61 @@ func (o *Options) EnsureDefaults() {
 	}
 }
 
-const maxListings = 4
-
-// Server answers Kafka clients.
+// Server answers Kafka clients from one shard. The methods about groups may be called only on that of the root.
 type Server struct {
-	*acceptor
+	*host
 	log       *streamlog.Log
-	acls      aclTable
-	wakeups   wakeups
 	clusterID string
-	groups    *coordinator
-	shares    *shares
+	acls      aclTable
 	quotas    quotas
-	// A request reserves from the budgets in this order, and at most once from each, which rules out deadlock.
-	frames, elements, responses, largeFetches, smallFetches *budget
-	// No request waits for these.
-	largeChunks, smallChunks *budget
-	// lastLargeRead is when a large fetch has last read its records, as the time since started.
-	lastLargeRead atomic.Int64
+	assigned  assignmentTable
+	shares    *shares
+	// leaderEpoch is that of all partitions while there is one shard.
+	leaderEpoch int32
+	// ended is closed when the shard leaves the broker.
+	ended chan struct{}
 
-	connectionTable, sessionTable, shareSessionTable sharedTable
-
-	// listings limits how many responses of unknown size are built at once, before their memory is reserved.
-	listings chan struct{}
-	// earlierGroups are the groups that had offsets but no stored members when the server started.
+	// groups is nil unless the shard is the root.
+	groups *coordinator
+	// earlierGroups are the groups that had offsets but no stored members at the time opened.
 	earlierGroups []string
-	started       time.Time
-	leaderEpoch   int32
+	opened        time.Time
 }
 
-// NewServer returns a server for a log, which must stay open until Serve has returned.
+// NewServer returns a broker with one log, which must stay open until Serve has returned.
 func NewServer(log *streamlog.Log, o Options) (*Server, error) {
-	o.EnsureDefaults()
-	if _, _, ok := splitAddress(o.Advertise); !ok {
-		return nil, fmt.Errorf("the advertised address %q is not host:port", o.Advertise)
+	s, err := newHost(o).newServer(log)
+	if err == nil {
+		s.attach(s)
+	}
+	return s, err
+}
+
+func (h *host) newServer(log *streamlog.Log) (*Server, error) {
+	if _, _, ok := splitAddress(h.o.Advertise); !ok {
+		return nil, fmt.Errorf("the advertised address %q is not host:port", h.o.Advertise)
 	}
 	id := log.ID()
 	s := &Server{
-		acceptor: newAcceptor(o), log: log, clusterID: base64.RawURLEncoding.EncodeToString(id[:]),
-		groups: newCoordinator(), listings: make(chan struct{}, maxListings), started: time.Now(),
-		frames: newBudget(o.Memory * 8 / 20), elements: newBudget(o.Memory * 3 / 20),
-		responses: newBudget(o.Memory * 3 / 20), largeFetches: newBudget(o.Memory * 4 / 20), smallFetches: newBudget(o.Memory / 20),
-		largeChunks: newBudget(o.Memory / 40), smallChunks: newBudget(o.Memory / 40),
+		host: h, log: log, clusterID: base64.RawURLEncoding.EncodeToString(id[:]), leaderEpoch: log.CurrentEpoch(),
+		ended: make(chan struct{}), opened: time.Now(), assigned: assignmentTable{changing: make(chan struct{}, 1)},
 	}
-	s.setLimits()
+	h.setLimits(log.Limit)
+	s.shares = &shares{shareSessions: &h.sharing, log: log, warn: h.warn, groups: map[string]*shareGroup{}}
+	err := cmp.Or(s.shares.loadLocked(log.FollowPositions()), s.quotas.load(log), s.acls.load(log))
+	if err != nil || log.Shard() != streamlog.Root {
+		return s, err
+	}
+	s.groups = newCoordinator()
+	s.groups.with(func(c *group.Coordinator, _ time.Time) { c.Limit = log.Limit("group_members", h.o.GroupMembers) })
 	if log.HasOpenTxn() {
 		s.wakeups.suspect(afterTakeover)
 	}
-	s.leaderEpoch = log.CurrentEpoch()
-	var err error
-	s.shares, err = loadShares(log, s.warn)
-	return s, cmp.Or(err, s.quotas.load(log), s.acls.load(log), s.restoreMembers())
+	if err := s.restoreMembers(); err != nil {
+		return s, err
+	}
+	s.serveBrokers()
+	return s, nil
 }
 
 func splitAddress(address string) (host string, port int32, ok bool) {

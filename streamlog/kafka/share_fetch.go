@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"errors"
 	"math"
 	"math/rand/v2"
@@ -25,7 +24,9 @@ const (
 // shareFetch acquires records for a request.
 type shareFetch struct {
 	*shareRequest
-	reader *streamlog.Reader
+	readers readers
+	// unbegun has the partitions in which the group has no position yet.
+	unbegun []shareSource
 	// wanted is the number of records that may still be acquired. Unless exact is set, the last batch may exceed it.
 	wanted int64
 	exact  bool
@@ -44,6 +45,7 @@ type shareSource struct {
 	id     sharePartitionID
 	name   streamlog.Partition
 	stable int64
+	at     *Server
 }
 
 func (r *request) shareFetch(req *kmsg.ShareFetchRequest) kmsg.Response {
@@ -51,7 +53,7 @@ func (r *request) shareFetch(req *kmsg.ShareFetchRequest) kmsg.Response {
 	if err != nil {
 		return &kmsg.ShareFetchResponse{ErrorCode: code(err), ErrorMessage: message(err)}
 	}
-	f := &shareFetch{shareRequest: s, reader: r.log.NewReader(), wanted: int64(req.MaxRecords), exact: req.ShareAcquireMode == 1,
+	f := &shareFetch{shareRequest: s, wanted: int64(req.MaxRecords), exact: req.ShareAcquireMode == 1,
 		maxBytes: r.fetchLimit(min(int(req.MaxBytes), maxShareFetch))}
 	defer f.release()
 	if err = s.update(req, true); err == nil && len(s.partitions) > 0 && f.wanted > 0 && !req.IsRenewAck {
@@ -60,13 +62,17 @@ func (r *request) shareFetch(req *kmsg.ShareFetchRequest) kmsg.Response {
 	topics, err := s.finish(err)
 	out := newBuffer(f.used + 64*len(s.results))
 	defer out.release()
-	r.write(r.encode(out.bytes, &kmsg.ShareFetchResponse{ErrorCode: code(err), ErrorMessage: message(err), Topics: topics,
-		ThrottleMillis: r.throttle(consumerRate, f.used), AcquisitionLockTimeoutMillis: int32(s.lockDuration.Milliseconds())}), r.memory, f.reserved)
+	resp := &kmsg.ShareFetchResponse{ErrorCode: code(err), ErrorMessage: message(err), Topics: topics,
+		ThrottleMillis: r.throttle(consumerRate, f.used), AcquisitionLockTimeoutMillis: int32(s.lockDuration.Milliseconds())}
+	for _, b := range s.hints.named {
+		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint(b))
+	}
+	r.write(r.encode(out.bytes, resp), r.memory, f.reserved)
 	return nil
 }
 
 func (f *shareFetch) release() {
-	f.reader.Close()
+	f.readers.close()
 	f.reserved.release()
 	if f.records != nil {
 		f.records.release()
@@ -76,9 +82,15 @@ func (f *shareFetch) release() {
 
 // await acquires records, and waits for up to some time while there are none.
 func (f *shareFetch) await(patience time.Duration) error {
-	var watcher *streamlog.Watcher
+	var watching watchers
 	for deadline := time.Now().Add(patience); f.ctx.Err() == nil; {
 		names, sources, changed, err := f.findSources()
+		if err == nil && len(f.unbegun) > 0 {
+			if err := f.begin(); err != nil {
+				return err
+			}
+			names, sources, changed, err = f.findSources()
+		}
 		for i, first := 0, rand.IntN(len(sources)+1); i < len(sources) && f.wanted > 0 && err == nil; i++ {
 			err = f.read(sources[(first+i)%len(sources)])
 		}
@@ -86,12 +98,14 @@ func (f *shareFetch) await(patience time.Duration) error {
 			return err
 		}
 		f.release()
-		if watcher == nil {
-			watcher = f.log.Watch(names)
-			defer watcher.Close()
+		if watching == nil {
+			watching = f.shards.watch(names)
+			defer watching.close()
 		} else if len(sources) == 0 {
 			select {
-			case <-watcher.Changed():
+			case <-f.shards.replaced:
+				return nil
+			case <-watching.changed():
 			case <-changed:
 			case <-time.After(min(time.Until(deadline), lockPoll)):
 			case <-f.ctx.Done():
@@ -108,37 +122,63 @@ func (f *shareFetch) fail(id sharePartitionID, err error) {
 	f.done = true
 }
 
+// begin gives the group its missing positions. If another shard does not answer, the other partitions are still served.
+func (f *shareFetch) begin() error {
+	tried := seen{}
+	for _, s := range f.unbegun {
+		if tried.again([2]any{s.at, s.id.topic}) {
+			continue
+		}
+		err := beginSharingAt(f.ctx, s.at, sharedTopic{f.group, s.id.topic})
+		if err != nil && f.spread && kindOf(err).Retriable {
+			f.warn("a share group cannot begin to consume a topic yet", "group", f.group, "stream", s.name.Stream, "err", err)
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // findSources returns the session's partitions, those that have available records, and a channel that reports released ones.
 func (f *shareFetch) findSources() (names []streamlog.Partition, sources []shareSource, changed <-chan struct{}, err error) {
 	f.shares.mu.Lock()
 	defer f.shares.mu.Unlock()
 	now := time.Now()
+	f.unbegun = nil
 	for _, id := range f.partitions {
-		name, denied := f.resolve(id)
-		r, missing := f.log.StableRange(name)
-		if err := cmp.Or(denied, missing); err != nil {
+		var offsets streamlog.Range
+		s := shareSource{id: id}
+		s.name, s.at, err = f.resolve(id)
+		if err == nil {
+			offsets, s.stable, err = s.at.log.LocalRange(s.name)
+		}
+		if err != nil {
 			f.fail(id, err)
 			continue
 		}
-		if f.shares.partitionLocked(f.group, id) == nil {
-			latest := f.groupSetting(f.group, "share.auto.offset.reset") == "latest"
-			if f.commit, err = f.shares.beginLocked(f.ctx, f.group, f.catalog.ByID[id.topic], latest); err != nil {
-				return nil, nil, nil, err
-			}
+		names = append(names, s.name)
+		s.at.shares.followLocked() // The partition may just have arrived.
+		s.sharePartition = s.at.shares.partitionLocked(f.group, id)
+		if s.sharePartition == nil {
+			f.unbegun = append(f.unbegun, s)
+			continue
 		}
-		p := f.shares.partitionLocked(f.group, id)
-		p.Release("", now, f.deliveryLimit)
-		p.Skip(0, r.Start)
-		names = append(names, name)
-		if p.Next() < r.End {
-			sources = append(sources, shareSource{p, id, name, r.End})
+		s.Release("", now, f.deliveryLimit)
+		s.Skip(0, offsets.Start)
+		if s.Next() < s.stable {
+			sources = append(sources, s)
 		}
 	}
-	_, err = f.shares.storeLocked(f.ctx, f.group, f.partitions)
-	if names != nil {
-		changed = f.shares.mu.groups[f.group].changed
+	for _, at := range f.shards.servers {
+		if _, _, err := at.shares.storeLocked(f.ctx, f.group, f.partitions); err != nil && !at.hasEnded() {
+			return nil, nil, nil, err
+		}
+		if g := at.shares.groups[f.group]; g != nil {
+			changed = g.changed // Releases in a broker's other shards are noticed after lockPoll.
+		}
 	}
-	return names, sources, changed, err
+	return names, sources, changed, nil
 }
 
 func (f *shareFetch) next(s shareSource) int64 {
@@ -149,7 +189,7 @@ func (f *shareFetch) next(s shareSource) int64 {
 
 // reserve gets the memory for the records and for the encoded response, with room for the first batch of a source.
 func (f *shareFetch) reserve(s shareSource) (err error) {
-	e, _ := f.reader.Measure(s.name, f.next(s), 0) // Reading reports the error.
+	e, _ := f.readers.of(s.at).Measure(s.name, f.next(s), 0) // Reading reports the error.
 	var ok bool
 	if f.reserved, ok = f.responses.tryReserve(2 * bufferSize(max(f.maxBytes, e.NextBytes))); !ok {
 		f.maxBytes = min(f.maxBytes, smallFetch)
@@ -175,17 +215,17 @@ func (f *shareFetch) read(s shareSource) error {
 	defer s.reading.Unlock()
 	var data []byte
 	next := f.next(s)
-	e, err := f.reader.Measure(s.name, next, f.maxBytes-f.used)
+	e, err := f.readers.of(s.at).Measure(s.name, next, f.maxBytes-f.used)
 	if err == nil && e.Bytes > 0 && next < s.stable {
-		data, err = f.reader.ReadRange(f.records.bytes[f.used:f.used], s.name, streamlog.Range{Start: next, End: min(next+f.wanted, s.stable)}, e.Bytes)
+		data, err = f.readers.of(s.at).ReadRange(f.records.bytes[f.used:f.used], s.name, streamlog.Range{Start: next, End: min(next+f.wanted, s.stable)}, e.Bytes)
 	}
-	if err == nil && f.log.Catalog().ByName[s.name.Stream].ID != s.id.topic {
+	if err == nil && s.at.log.Catalog().ByName[s.name.Stream].ID != s.id.topic {
 		err = streamlog.ErrNotFound
 	}
 	if err == nil {
 		f.acquire(s, data)
 	} else if !errors.Is(err, streamlog.ErrOutOfRange) { // findSources skips deleted records
-		f.fail(s.id, err)
+		f.fail(s.id, s.at.readError(err))
 	}
 	return nil
 }

@@ -15,23 +15,6 @@ import (
 	"github.com/weirflow/weir/streamlog/share"
 )
 
-// ShareProgress returns the positions of a share group. It is empty for other groups.
-func (s *Server) ShareProgress(name string) map[streamlog.Partition]share.Progress {
-	catalog := s.shares.lock()
-	defer s.shares.mu.Unlock()
-	all := map[streamlog.Partition]share.Progress{}
-	if g := s.shares.mu.groups[name]; g != nil {
-		for id, p := range g.partitions {
-			in := streamlog.Partition{Stream: catalog.ByID[id.topic].Name, Index: id.index}
-			if r, err := s.log.Range(in); err == nil {
-				p.Skip(0, r.Start)
-				all[in] = share.Progress{Start: p.Start(), Lag: p.Lag(r.End)}
-			}
-		}
-	}
-	return all
-}
-
 // ResetShareGroup sets the start offsets of a share group without members. A negative offset deletes the position.
 func (s *Server) ResetShareGroup(ctx context.Context, name string, offsets map[streamlog.Partition]int64) error {
 	if len(s.DescribeGroup(name).Members) > 0 {
@@ -41,26 +24,34 @@ func (s *Server) ResetShareGroup(ctx context.Context, name string, offsets map[s
 	}
 	catalog := s.log.Catalog()
 	starts := map[sharePartitionID]int64{}
+	var set []streamlog.Partition
 	for in, offset := range offsets {
-		if r, err := s.log.Range(in); err != nil {
+		if _, err := s.log.Leader(in); err != nil {
 			return err
-		} else if offset > r.End {
-			return fmt.Errorf("%w: %s ends at offset %d", streamlog.ErrOutOfRange, in, r.End)
+		} else if offset >= 0 {
+			set = append(set, in)
 		}
 		starts[sharePartitionID{catalog.ByName[in.Stream].ID, in.Index}] = offset
 	}
-	s.shares.mu.Lock()
-	commit, err := s.shares.resetLocked(ctx, name, starts)
+	for i, status := range s.log.Describe(ctx, set) {
+		if status.Err != nil {
+			return status.Err
+		} else if offsets[set[i]] > status.End {
+			return fmt.Errorf("%w: %s ends at offset %d", streamlog.ErrOutOfRange, set[i], status.End)
+		}
+	}
+	s.shares.lock()
+	commit, err := s.shares.resetLocked(ctx, name, starts, s.log.ResetPositions)
 	s.shares.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return commit.Wait(ctx)
+	return cmp.Or(commit.Wait(ctx), s.log.AwaitPositions(ctx, name))
 }
 
 // deleteSharePositions deletes the positions of a share group in the topics that a function selects.
 func (s *Server) deleteSharePositions(ctx context.Context, name string, selected func(topic string) bool) error {
-	progress := s.ShareProgress(name)
+	progress := s.sharePositions(name)
 	deleted := map[streamlog.Partition]int64{}
 	if len(progress) == 0 {
 		return kerr.GroupIDNotFound
@@ -95,6 +86,8 @@ func (r *request) describeShareGroupOffsets(req *kmsg.DescribeShareGroupOffsetsR
 				p, ok := progress[streamlog.Partition{Stream: name, Index: i}]
 				if !ok {
 					p = share.Progress{Start: -1, Lag: -1}
+				} else if p.Start < 0 {
+					out.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 				}
 				topic.Partitions = append(topic.Partitions, kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: i, StartOffset: p.Start, Lag: p.Lag})
 			}

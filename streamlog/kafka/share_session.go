@@ -45,8 +45,9 @@ type shareRequest struct {
 	catalog       *streamlog.Catalog
 	partitions    []sharePartitionID // of the session
 	results       map[sharePartitionID]*kmsg.ShareFetchResponseTopicPartition
-	// commit, unless nil, must precede the response.
-	commit *streamlog.Commit
+	// commits must precede the response.
+	commits []*streamlog.Commit
+	hints   leaderHints
 }
 
 func (r *request) newShareRequest(group, member *string) (*shareRequest, error) {
@@ -54,9 +55,13 @@ func (r *request) newShareRequest(group, member *string) (*shareRequest, error) 
 	if group == nil || member == nil || *member == "" || len(*member) > maxGroupName {
 		return nil, errorf(kerr.InvalidRequest, "the request needs a group and a member id")
 	}
-	return &shareRequest{request: r, shareMember: shareMember{*group, *member}, results: map[sharePartitionID]*kmsg.ShareFetchResponseTopicPartition{},
-		lockDuration: r.groupDuration(*group, "share.record.lock.duration.ms"), deliveryLimit: r.deliveryLimitOf(*group),
-	}, cmp.Or(checkGroupName(*group), r.authorise(UseGroup, *group))
+	s := &shareRequest{request: r, shareMember: shareMember{*group, *member}, results: map[sharePartitionID]*kmsg.ShareFetchResponseTopicPartition{}}
+	if r.log == nil {
+		return s, nil
+	}
+	s.lockDuration = r.groupDuration(*group, "share.record.lock.duration.ms")
+	s.deliveryLimit = r.deliveryLimitOf(*group)
+	return s, cmp.Or(checkGroupName(*group), r.authorise(UseGroup, *group))
 }
 
 func (s *Server) deliveryLimitOf(group string) int16 {
@@ -75,22 +80,45 @@ func (r *shareRequest) result(id sharePartitionID) *kmsg.ShareFetchResponseTopic
 	return r.results[id]
 }
 
-// resolve returns the name of a partition that the client may consume.
-func (r *shareRequest) resolve(id sharePartitionID) (streamlog.Partition, error) {
+// resolve returns the name of a partition that the client may consume, and its leader.
+func (r *shareRequest) resolve(id sharePartitionID) (streamlog.Partition, *Server, error) {
 	st, ok := r.catalog.ByID[id.topic]
 	name := streamlog.Partition{Stream: st.Name, Index: id.index}
 	if !ok {
-		return name, kerr.UnknownTopicID
+		return name, nil, kerr.UnknownTopicID
 	} else if id.index < 0 || id.index >= st.Partitions {
-		return name, kerr.UnknownTopicOrPartition
+		return name, nil, kerr.UnknownTopicOrPartition
 	}
-	return name, r.authorise(Consume, st.Name)
+	at, err := r.leaderNow(name)
+	return name, at, cmp.Or(r.authorise(Consume, st.Name), err)
+}
+
+// storeLocked queues the acknowledgements in some partitions.
+func (r *shareRequest) storeLocked(ids []sharePartitionID) error {
+	for _, at := range r.shards.servers {
+		commit, gone, err := at.shares.storeLocked(r.ctx, r.group, ids)
+		if err != nil {
+			return err
+		} else if commit != nil {
+			r.commits = append(r.commits, commit)
+		}
+		for _, id := range gone {
+			r.result(id).AcknowledgeErrorCode = kerr.NotLeaderForPartition.Code
+		}
+	}
+	return nil
 }
 
 // update advances the session, and applies the acknowledgements. With fetches, the named partitions join the session.
 func (r *shareRequest) update(req *kmsg.ShareFetchRequest, fetches bool) error {
+	if r.log == nil {
+		return r.refuseAll(req)
+	}
 	r.catalog = r.shares.lock()
 	defer r.shares.mu.Unlock()
+	for _, other := range r.shards.servers[1:] {
+		other.shares.refreshLocked()
+	}
 	session, err := r.sessionLocked(req.ShareSessionEpoch, fetches)
 	if err != nil {
 		return err
@@ -106,7 +134,7 @@ func (r *shareRequest) update(req *kmsg.ShareFetchRequest, fetches bool) error {
 			out.AcknowledgeErrorMessage = message(err)
 		}
 	}
-	r.commit, err = r.shares.storeLocked(r.ctx, r.group, named)
+	err = r.storeLocked(named)
 	if req.ShareSessionEpoch == closeSession {
 		r.closeSessionLocked(r.ctx, r.shareMember)
 	} else if fetches {
@@ -166,14 +194,20 @@ func (r *shareRequest) sessionLocked(epoch int32, mayOpen bool) (*shareSession, 
 }
 
 // closeSessionLocked ends a member's session, if it has one, and releases its records.
-func (s *Server) closeSessionLocked(ctx context.Context, of shareMember) {
-	session := s.shares.mu.sessions[of]
-	g := s.shares.mu.groups[of.group]
+func (h *host) closeSessionLocked(ctx context.Context, of shareMember) {
+	session := h.sharing.mu.sessions[of]
 	if session == nil {
 		return
 	}
-	delete(s.shares.mu.sessions, of)
-	s.shareSessionTable.remove(session.owner.token, int64(shareSessionSize+shareSessionPartSize*len(session.partitions)))
+	delete(h.sharing.mu.sessions, of)
+	h.shareSessionTable.remove(session.owner.token, int64(shareSessionSize+shareSessionPartSize*len(session.partitions)))
+	for _, s := range h.current.Load().servers {
+		s.releaseRecordsLocked(ctx, of)
+	}
+}
+
+func (s *Server) releaseRecordsLocked(ctx context.Context, of shareMember) {
+	g := s.shares.groups[of.group]
 	if g == nil {
 		return
 	}
@@ -183,7 +217,7 @@ func (s *Server) closeSessionLocked(ctx context.Context, of shareMember) {
 		p.Release(of.member, time.Now(), limit)
 		ids = append(ids, id)
 	}
-	_, _ = s.shares.storeLocked(ctx, of.group, ids) // Only delivery counts have changed, and the next request stores them too.
+	_, _, _ = s.shares.storeLocked(ctx, of.group, ids) // Only delivery counts have changed, and the next request stores them too.
 }
 
 // closeShareSessions ends the sessions of a connection. It does nothing if the server stops, which is no fault of the records.
@@ -191,9 +225,9 @@ func (c *connection) closeShareSessions(serving context.Context) {
 	if !c.hasShareSession || serving.Err() != nil {
 		return
 	}
-	c.shares.mu.Lock()
-	defer c.shares.mu.Unlock()
-	for member, session := range c.shares.mu.sessions {
+	c.sharing.mu.Lock()
+	defer c.sharing.mu.Unlock()
+	for member, session := range c.sharing.mu.sessions {
 		if session.owner == c {
 			c.closeSessionLocked(serving, member)
 		}
@@ -206,12 +240,13 @@ func (r *shareRequest) acknowledgeLocked(id sharePartitionID, batches []ackBatch
 	if len(batches) == 0 {
 		return nil
 	}
-	_, err := r.resolve(id)
-	acks, valid := parseAcks(batches)
-	p := r.shares.partitionLocked(r.group, id)
-	switch {
-	case err != nil:
+	_, at, err := r.resolve(id)
+	if err != nil {
 		return err
+	}
+	acks, valid := parseAcks(batches)
+	p := at.shares.partitionLocked(r.group, id)
+	switch {
 	case !valid:
 		return errorf(kerr.InvalidRequest, "the acknowledgements are not in order, or have invalid types")
 	case p == nil:
@@ -246,8 +281,8 @@ func parseAcks(batches []ackBatch) (acks []share.Ack, valid bool) {
 // finish waits until the acknowledgements are durable, and groups the results by topic. If they cannot be stored it closes the
 // connection, which every client takes for an unknown outcome.
 func (r *shareRequest) finish(err error) (topics []kmsg.ShareFetchResponseTopic, _ error) {
-	if err == nil && r.commit != nil {
-		err = r.commit.Wait(r.ctx)
+	for i := 0; i < len(r.commits) && err == nil; i++ {
+		err = r.commits[i].Wait(r.ctx)
 	}
 	if err != nil {
 		if c := code(err); c == kerr.KafkaStorageError.Code || c == kerr.RequestTimedOut.Code {
@@ -255,6 +290,7 @@ func (r *shareRequest) finish(err error) (topics []kmsg.ShareFetchResponseTopic,
 		}
 		return nil, err
 	}
+	r.nameLeaders()
 	byTopic := map[[16]byte][]kmsg.ShareFetchResponseTopicPartition{}
 	for id, out := range r.results {
 		byTopic[id.topic] = append(byTopic[id.topic], *out)
@@ -284,6 +320,9 @@ func (r *request) shareAcknowledge(req *kmsg.ShareAcknowledgeRequest) kmsg.Respo
 	}
 	topics, err := s.finish(s.update(asFetch, false))
 	resp := &kmsg.ShareAcknowledgeResponse{ErrorCode: code(err), ErrorMessage: message(err), AcquisitionLockTimeoutMillis: int32(s.lockDuration.Milliseconds())}
+	for _, b := range s.hints.named {
+		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint(b))
+	}
 	for _, t := range topics {
 		topic := kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID}
 		for _, p := range t.Partitions {

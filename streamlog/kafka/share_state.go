@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,16 +15,13 @@ import (
 	"github.com/weirflow/weir/streamlog/share"
 )
 
-// shareStates has the keys TOPIC_ID/PARTITION/GROUP.
-const shareStates streamlog.Namespace = "positions of share groups"
-
 type sharePartitionID struct {
 	topic uuid.UUID
 	index int32
 }
 
-func (id sharePartitionID) key(group string) string {
-	return id.topic.String() + "/" + strconv.Itoa(int(id.index)) + "/" + group
+func (id sharePartitionID) key(group string) streamlog.PositionKey {
+	return streamlog.PositionKey{Stream: id.topic, Index: id.index, Group: group}
 }
 
 type sharePartition struct {
@@ -42,92 +37,104 @@ type shareGroup struct {
 	changed chan struct{}
 }
 
-// shares gives the states of share groups their lock and their storage. The lock is taken before the log's.
-type shares struct {
-	log       *streamlog.Log
-	warn      func(message string, args ...any)
+// shareSessions has the share sessions of a broker. Its lock also guards the shares of all its shards, and is taken before
+// that of a log.
+type shareSessions struct {
 	exhausted atomic.Int64
 	mu        struct {
 		sync.Mutex
-		groups map[string]*shareGroup
-		// catalog is the one with which the groups were last compared.
-		catalog  *streamlog.Catalog
 		sessions map[shareMember]*shareSession
 	}
 }
 
-func loadShares(log *streamlog.Log, warn func(string, ...any)) (*shares, error) {
-	s := &shares{log: log, warn: warn}
-	s.mu.groups = map[string]*shareGroup{}
-	s.mu.sessions = map[shareMember]*shareSession{}
-	for key, value := range log.Values(shareStates) {
-		topic, rest, _ := strings.Cut(key, "/")
-		number, group, _ := strings.Cut(rest, "/")
-		id, _ := uuid.Parse(topic) // The journal's checksum covers the key.
-		index, _ := strconv.ParseInt(number, 10, 32)
+// shares has the positions of share groups in one shard; see [streamlog.Positions].
+type shares struct {
+	*shareSessions
+	log    *streamlog.Log
+	warn   func(message string, args ...any)
+	groups map[string]*shareGroup
+	// catalog is the one with which the groups were last compared.
+	catalog *streamlog.Catalog
+}
+
+// loadLocked installs stored positions, and forgets the deliveries that are in progress there.
+func (s *shares) loadLocked(stored streamlog.Positions) (failure error) {
+	for key, value := range stored {
 		p, err := share.Decode(value)
-		if err != nil {
-			return nil, fmt.Errorf("group %q: %w; run the release that has written it", group, err)
+		if err != nil && len(value) > 0 {
+			failure = fmt.Errorf("group %q: %w; run the release that has written it", key.Group, err)
 		}
-		s.installLocked(group, sharePartitionID{id, int32(index)}, p)
+		s.installLocked(key.Group, sharePartitionID{key.Stream, key.Index}, p)
 	}
-	return s, nil
+	return failure
 }
 
 // installLocked sets the state of a partition or, with nil, deletes it.
 func (s *shares) installLocked(group string, id sharePartitionID, p *share.Partition) {
-	if s.mu.groups[group] == nil {
-		s.mu.groups[group] = &shareGroup{map[sharePartitionID]*sharePartition{}, make(chan struct{})}
+	if s.groups[group] == nil {
+		s.groups[group] = &shareGroup{map[sharePartitionID]*sharePartition{}, make(chan struct{})}
 	}
-	g := s.mu.groups[group]
+	g := s.groups[group]
 	g.partitions[id] = (&sharePartition{Partition: p})
 	if p == nil {
 		delete(g.partitions, id)
 	}
 	if len(g.partitions) == 0 {
-		delete(s.mu.groups, group)
+		delete(s.groups, group)
 	}
 }
 
 // partitionLocked returns nil if the group has no position in the partition.
 func (s *shares) partitionLocked(group string, id sharePartitionID) *sharePartition {
-	if g := s.mu.groups[group]; g != nil {
+	if g := s.groups[group]; g != nil {
 		return g.partitions[id]
 	}
 	return nil
 }
 
+// putPositions is one of the log's methods that queue positions. It removes those that it refuses from the map.
+type putPositions func(context.Context, streamlog.Positions) (*streamlog.Commit, error)
+
 // resetLocked sets the start offsets of a group, and forgets its deliveries. A negative offset deletes the position.
-func (s *shares) resetLocked(ctx context.Context, group string, starts map[sharePartitionID]int64) (*streamlog.Commit, error) {
-	put := map[string][]byte{}
-	states := map[sharePartitionID]*share.Partition{}
+func (s *shares) resetLocked(ctx context.Context, group string, starts map[sharePartitionID]int64, store putPositions) (*streamlog.Commit, error) {
+	put := streamlog.Positions{}
 	for id, start := range starts {
-		put[id.key(group)], states[id] = nil, nil
+		put[id.key(group)] = nil
 		if start >= 0 {
-			states[id] = share.New(start)
-			put[id.key(group)] = states[id].Encode()
+			put[id.key(group)] = share.New(start).Encode()
 		}
 	}
-	commit, err := s.log.PutOwnedValues(ctx, shareStates, put)
-	if err == nil {
-		for id, p := range states {
-			s.installLocked(group, id, p)
-		}
+	commit, err := store(ctx, put)
+	if err != nil {
+		return nil, err
 	}
-	return commit, err
+	return commit, s.loadLocked(put)
 }
 
-// lock takes the lock, and deletes the positions in topics that no longer exist.
+// lock takes the lock, and brings the positions up to date.
 func (s *shares) lock() *streamlog.Catalog {
 	s.mu.Lock()
+	return s.refreshLocked()
+}
+
+// followLocked installs the positions that moves and the root have changed.
+func (s *shares) followLocked() {
+	if err := s.loadLocked(s.log.TakePositions()); err != nil {
+		s.warn("cannot read the position of a share group", "err", err)
+	}
+}
+
+// refreshLocked is like followLocked, and also deletes the positions in topics that no longer exist.
+func (s *shares) refreshLocked() *streamlog.Catalog {
+	s.followLocked()
 	catalog := s.log.Catalog()
-	if catalog == s.mu.catalog {
+	if catalog == s.catalog {
 		return catalog
 	}
-	s.mu.catalog = catalog
+	s.catalog = catalog
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	for name, g := range s.mu.groups {
+	for name, g := range s.groups {
 		deleted := map[sharePartitionID]int64{}
 		for id := range g.partitions {
 			if _, ok := catalog.ByID[id.topic]; !ok {
@@ -135,42 +142,55 @@ func (s *shares) lock() *streamlog.Catalog {
 			}
 		}
 		if len(deleted) > 0 {
-			if _, err := s.resetLocked(ctx, name, deleted); err != nil {
-				s.mu.catalog = nil // the next call tries again
+			if _, err := s.resetLocked(ctx, name, deleted, s.log.UpdatePositions); err != nil {
+				s.catalog = nil // the next call tries again
 			}
 		}
 	}
 	return catalog
 }
 
-// beginLocked gives a group a position in each partition of a topic that lacks one. A partition that is added to a topic
-// which the group already consumes begins at its first record.
-func (s *shares) beginLocked(ctx context.Context, group string, st streamlog.Stream, latest bool) (*streamlog.Commit, error) {
-	starts := map[sharePartitionID]int64{}
+// consumes reports whether a group has a position in any partition of a topic.
+func (s *shares) consumes(group string, st streamlog.Stream) bool {
+	s.lock()
+	defer s.mu.Unlock()
 	for i := range st.Partitions {
-		if id := (sharePartitionID{st.ID, i}); s.partitionLocked(group, id) == nil {
-			starts[id] = 0
+		if s.partitionLocked(group, sharePartitionID{st.ID, i}) != nil {
+			return true
 		}
 	}
-	for id := range starts {
-		r, err := s.log.StableRange(streamlog.Partition{Stream: st.Name, Index: id.index})
-		starts[id] = r.Start
-		if err != nil {
-			return nil, err
-		} else if latest && len(starts) == int(st.Partitions) {
-			starts[id] = r.End
-		}
-	}
-	return s.resetLocked(ctx, group, starts)
+	return false
 }
 
-// storeLocked queues those of some partitions that have changed. The commit is nil if there are none.
-func (s *shares) storeLocked(ctx context.Context, group string, ids []sharePartitionID) (commit *streamlog.Commit, err error) {
-	put := map[string][]byte{}
-	changed := []*sharePartition(nil)
+// begin durably sets the start offsets in the partitions that have no position. It replaces the others in the slice.
+func (s *shares) begin(ctx context.Context, of sharedTopic, starts []int64, store putPositions) error {
+	s.lock()
+	missing := map[sharePartitionID]int64{}
+	for i := range starts {
+		id := sharePartitionID{of.Topic, int32(i)}
+		if p := s.partitionLocked(of.Group, id); p != nil {
+			starts[i] = p.Start()
+		} else {
+			missing[id] = starts[i]
+		}
+	}
+	commit, err := s.resetLocked(ctx, of.Group, missing, store)
+	s.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return commit.Wait(ctx)
+}
+
+// storeLocked queues those of some partitions that have changed, and returns those that have left the shard instead. The
+// commit is nil if none has changed.
+func (s *shares) storeLocked(ctx context.Context, group string, ids []sharePartitionID) (commit *streamlog.Commit, gone []sharePartitionID, err error) {
+	put := streamlog.Positions{}
+	var changed []sharePartitionID
 	for _, id := range ids {
 		if p := s.partitionLocked(group, id); p != nil && p.Changed {
-			put[id.key(group)], changed = p.Encode(), append(changed, p)
+			put[id.key(group)] = p.Encode()
+			changed = append(changed, id)
 			if p.Exhausted > 0 {
 				s.warn("a share group gives up records that have reached share.delivery.count.limit", "group", group,
 					"stream", s.log.Catalog().ByID[id.topic].Name, "partition", id.index, "records", p.Exhausted)
@@ -180,30 +200,35 @@ func (s *shares) storeLocked(ctx context.Context, group string, ids []shareParti
 		}
 	}
 	if changed == nil {
-		return commit, nil
+		return nil, nil, nil
 	}
-	commit, err = s.log.PutValues(ctx, shareStates, put)
-	for _, p := range changed {
-		p.Changed = err != nil
+	commit, err = s.log.UpdatePositions(ctx, put)
+	if err != nil {
+		return nil, nil, err
 	}
-	if g := s.mu.groups[group]; err == nil {
-		close(g.changed)
-		g.changed = make(chan struct{})
+	g := s.groups[group]
+	for _, id := range changed {
+		g.partitions[id].Changed = false
+		if put[id.key(group)] == nil {
+			gone = append(gone, id)
+		}
 	}
-	return commit, err
+	close(g.changed)
+	g.changed = make(chan struct{})
+	return commit, gone, nil
 }
 
 func (s *shares) names() []string {
 	s.lock()
 	defer s.mu.Unlock()
-	return slices.Collect(maps.Keys(s.mu.groups))
+	return slices.Collect(maps.Keys(s.groups))
 }
 
 func (s *shares) has(group string) bool {
 	s.lock()
 	defer s.mu.Unlock()
-	return s.mu.groups[group] != nil
+	return s.groups[group] != nil
 }
 
-// Exhausted returns the number of records that share groups have given up at their delivery limit, since the server started.
-func (s *Server) Exhausted() int64 { return s.shares.exhausted.Load() }
+// Exhausted returns the number of records that share groups have given up at their delivery limit, since the broker started.
+func (h *host) Exhausted() int64 { return h.sharing.exhausted.Load() }

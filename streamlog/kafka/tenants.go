@@ -5,23 +5,30 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/group"
 	"github.com/weirflow/weir/streamlog/tenant"
 )
 
 // sharedTable counts a resource that tokens share.
 type sharedTable struct {
-	limit tenant.Limit
-	mu    struct {
+	mu struct {
 		sync.Mutex
+		limit tenant.Limit
 		usage tenant.Usage
 	}
+}
+
+func (t *sharedTable) setLimit(limit tenant.Limit) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.mu.limit = limit
 }
 
 func (t *sharedTable) add(token string, n int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	err := t.mu.usage.Admit(t.limit, token, n)
+	err := t.mu.usage.Admit(t.mu.limit, token, n)
 	if err == nil {
 		t.mu.usage.Add(token, n)
 	}
@@ -33,7 +40,7 @@ func (t *sharedTable) remove(token string, n int64) { _ = t.add(token, -n) } // 
 func (t *sharedTable) report() tenant.Report {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.mu.usage.Report(t.limit)
+	return t.mu.usage.Report(t.mu.limit)
 }
 
 // connectionLimit lowers a number of connections to what leaves the process some descriptors for its files and its peers.
@@ -42,20 +49,34 @@ func connectionLimit(wanted int64) int64 {
 	return min(wanted, descriptors-min(descriptors/4, 1024))
 }
 
-func (s *Server) setLimits() {
-	s.connectionTable.limit = s.log.Limit("connections", s.o.MaxConnections)
-	s.sessionTable.limit = s.log.Limit("fetch_sessions", s.o.FetchSessions)
+// defaultLimit applies until the broker has had a shard, whose options have the share of a token.
+func defaultLimit(table string, size int64) tenant.Limit {
+	var limits streamlog.Limits
+	limits.EnsureDefaults()
+	return tenant.Limit{Table: table, Size: size, Share: limits.TokenShare}
+}
+
+func (h *host) setLimits(limit func(table string, size int64) tenant.Limit) {
+	h.connectionTable.setLimit(limit("connections", h.o.MaxConnections))
+	sessions := limit("fetch_sessions", h.o.FetchSessions)
+	h.sessionTable.setLimit(sessions)
 	// A share consumer cannot do without its session, so it does not compete with those that can.
-	s.shareSessionTable.limit = s.sessionTable.limit
-	s.shareSessionTable.limit.Table = "share_sessions"
-	s.shareSessionTable.limit.Size /= 2
-	s.groups.with(func(c *group.Coordinator, _ time.Time) { c.Limit = s.log.Limit("group_members", s.o.GroupMembers) })
+	sessions.Table = "share_sessions"
+	sessions.Size /= 2
+	h.shareSessionTable.setLimit(sessions)
+}
+
+// Tables reports the use of the broker's tables of connections and sessions.
+func (h *host) Tables() []tenant.Report {
+	return []tenant.Report{h.connectionTable.report(), h.sessionTable.report(), h.shareSessionTable.report()}
 }
 
 // Tables reports the use of the tables that clients fill, including those of the log.
 func (s *Server) Tables() []tenant.Report {
-	all := append(s.log.Tables(), s.connectionTable.report(), s.sessionTable.report(), s.shareSessionTable.report())
-	s.groups.with(func(c *group.Coordinator, _ time.Time) { all = append(all, c.Report()) })
+	all := append(s.log.Tables(), s.host.Tables()...)
+	if s.isRoot() {
+		s.groups.with(func(c *group.Coordinator, _ time.Time) { all = append(all, c.Report()) })
+	}
 	return all
 }
 

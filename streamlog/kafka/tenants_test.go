@@ -144,7 +144,7 @@ func TestARevokedTokenCannotKeepItsConnection(t *testing.T) {
 func TestWarningsOfOneClientHideNoOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		s := &Server{acceptor: newAcceptor(Options{Log: slog.New(slog.NewTextHandler(&log, nil))})}
+		s := &Server{host: newHost(Options{Log: slog.New(slog.NewTextHandler(&log, nil))})}
 		for _, kind := range []warningKind{{"closing", ""}, {"closing", "a"}, {"rejecting", "a"}, {"rejecting", "b"}} {
 			log.Reset()
 			for range 100 {

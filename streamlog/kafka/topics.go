@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -9,14 +10,17 @@ import (
 	"github.com/weirflow/weir/streamlog"
 )
 
-var errAssignment = errorf(kerr.InvalidReplicaAssignment, "partitions are not assigned to brokers; omit the replica assignment")
-
 func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
 	resp := kmsg.NewPtrCreateTopicsResponse()
+	l := r.newLayout()
 	for _, t := range req.Topics {
-		st, err := r.requestedStream(t)
+		plan := l.newReassignment()
+		st, err := r.requestedStream(t, plan)
 		if err == nil {
-			st, err = r.create(st, req.ValidateOnly)
+			st, err = r.create(r.ctx, st, req.ValidateOnly)
+		}
+		if err == nil && !req.ValidateOnly {
+			err = plan.complete(r.ctx)
 		}
 		out := kmsg.NewCreateTopicsResponseTopic()
 		out.Topic = t.Topic
@@ -25,7 +29,7 @@ func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
 		if err == nil {
 			out.TopicID = st.ID
 			out.NumPartitions = st.Partitions
-			out.ReplicationFactor = int16(len(r.placement().all))
+			out.ReplicationFactor = int16(len(l.own.all))
 			for _, c := range r.topicConfigs(st) {
 				out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: c.Name, Value: c.Value, Source: int8(c.Source)})
 			}
@@ -35,7 +39,7 @@ func (r *request) createTopics(req *kmsg.CreateTopicsRequest) kmsg.Response {
 	return resp
 }
 
-func (r *request) requestedStream(t kmsg.CreateTopicsRequestTopic) (streamlog.Stream, error) {
+func (r *request) requestedStream(t kmsg.CreateTopicsRequestTopic, plan *reassignment) (streamlog.Stream, error) {
 	st := streamlog.Stream{Name: t.Topic, Partitions: t.NumPartitions, Config: streamlog.Config{}}
 	switch n := t.ReplicationFactor; {
 	case n == -1 || n == 1 || r.log.Redundant() && (n == 2 || n == 3):
@@ -47,11 +51,13 @@ func (r *request) requestedStream(t kmsg.CreateTopicsRequestTopic) (streamlog.St
 	if st.Partitions == -1 {
 		st.Partitions = r.o.Partitions
 	}
-	placed := r.placement()
 	for _, a := range t.ReplicaAssignment {
 		st.Partitions = int32(len(t.ReplicaAssignment))
-		if !placed.includes(a.Replicas) {
-			return st, errAssignment
+		if a.Partition < 0 || a.Partition >= st.Partitions {
+			return st, errorf(kerr.InvalidReplicaAssignment, "the assigned partitions must be numbered from 0")
+		}
+		if err := plan.add(streamlog.Partition{Stream: t.Topic, Index: a.Partition}, a.Replicas); err != nil {
+			return st, err
 		}
 	}
 	for _, c := range t.Configs {
@@ -62,10 +68,10 @@ func (r *request) requestedStream(t kmsg.CreateTopicsRequestTopic) (streamlog.St
 	return st, nil
 }
 
-func (r *request) create(st streamlog.Stream, dryRun bool) (created streamlog.Stream, err error) {
+func (r *request) create(ctx context.Context, st streamlog.Stream, dryRun bool) (created streamlog.Stream, err error) {
 	detail := fmt.Sprintf("%d partitions%s", st.Partitions, describeChanges(streamlog.Settings, st.Config, nil))
 	err = r.administer(Create, st.Name, detail, dryRun, func() (err error) {
-		created, err = r.log.Create(r.ctx, st, dryRun)
+		created, err = r.log.Create(ctx, st, dryRun)
 		return err
 	})
 	return created, err
@@ -88,20 +94,24 @@ func (r *request) deleteTopics(req *kmsg.DeleteTopicsRequest) kmsg.Response {
 
 func (r *request) createPartitions(req *kmsg.CreatePartitionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrCreatePartitionsResponse()
-	placed := r.placement()
+	l := r.newLayout()
 	for _, t := range req.Topics {
+		plan := l.newReassignment()
 		err := r.alter(t.Topic, fmt.Sprintf("%d partitions", t.Count), req.ValidateOnly, func(st *streamlog.Stream) error {
 			if t.Count <= st.Partitions {
 				return errorf(kerr.InvalidPartitions, "topic %q already has %d partitions, and their number can only grow", st.Name, st.Partitions)
 			}
-			for _, a := range t.Assignment {
-				if !placed.includes(a.Replicas) {
-					return errAssignment
+			for i, a := range t.Assignment[:min(len(t.Assignment), int(t.Count-st.Partitions))] {
+				if err := plan.add(streamlog.Partition{Stream: t.Topic, Index: st.Partitions + int32(i)}, a.Replicas); err != nil {
+					return err
 				}
 			}
 			st.Partitions = t.Count
 			return nil
 		})
+		if err == nil && !req.ValidateOnly {
+			err = plan.complete(r.ctx)
+		}
 		resp.Topics = append(resp.Topics, kmsg.CreatePartitionsResponseTopic{Topic: t.Topic, ErrorCode: code(err), ErrorMessage: message(err)})
 	}
 	return resp
@@ -117,9 +127,13 @@ func (r *request) deleteRecords(req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
 		before := map[streamlog.Partition]int64{}
 		var records int64
+		var names []streamlog.Partition
 		for _, p := range t.Partitions {
-			name := streamlog.Partition{Stream: t.Topic, Index: p.Partition}
-			offsets, err := r.log.Range(name)
+			names = append(names, streamlog.Partition{Stream: t.Topic, Index: p.Partition})
+		}
+		for i, offsets := range r.log.Describe(r.ctx, names) {
+			p := t.Partitions[i]
+			err := offsets.Err
 			if p.Offset == latestOffset {
 				p.Offset = offsets.End
 			}
@@ -128,7 +142,8 @@ func (r *request) deleteRecords(req *kmsg.DeleteRecordsRequest) kmsg.Response {
 			}
 			out := kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1, ErrorCode: code(err)}
 			if err == nil {
-				before[name], out.LowWatermark = p.Offset, max(p.Offset, offsets.Start)
+				before[names[i]] = p.Offset
+				out.LowWatermark = max(p.Offset, offsets.Start)
 				records += out.LowWatermark - offsets.Start
 			}
 			topic.Partitions = append(topic.Partitions, out)

@@ -21,9 +21,9 @@ func txnProducer(name string, id int64, epoch int16, version2 bool) streamlog.Tx
 
 // confirmRejection closes the connection instead of rejecting a transactional producer, if this broker has lost the lead.
 // The producer may have obtained its epoch from the new leader.
-func (r *request) confirmRejection(err error) {
+func (r *request) confirmRejection(at *Server, err error) {
 	if errors.Is(err, streamlog.ErrProducerFenced) || errors.Is(err, streamlog.ErrUnknownTxn) || errors.Is(err, streamlog.ErrTxnState) {
-		if err := r.log.Confirm(r.ctx); err != nil {
+		if err := at.log.Confirm(r.ctx); err != nil {
 			r.abandon(err)
 		}
 	}
@@ -42,8 +42,8 @@ func (r *request) inTxn(name string, knowsFenced bool, f func() error) int16 {
 	if err == nil {
 		return 0
 	}
-	r.confirmRejection(err)
-	r.warn("rejecting a request of a transactional producer", "client", r.socket.RemoteAddr(), "err", err) // the response has no message
+	r.confirmRejection(r.Server, err)
+	r.warn("rejecting a request of a transactional producer", "client", r.from, "err", err) // the response has no message
 	switch {
 	case knowsFenced && errors.Is(err, streamlog.ErrProducerFenced):
 		return kerr.ProducerFenced.Code

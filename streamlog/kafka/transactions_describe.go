@@ -66,7 +66,11 @@ func (r *request) describeProducers(req *kmsg.DescribeProducersRequest) kmsg.Res
 			if named.again(name) {
 				continue
 			}
-			producers, err := r.log.Producers(name)
+			var producers []streamlog.ProducerStatus
+			at, err := r.leaderNow(name)
+			if err == nil {
+				producers, err = at.log.Producers(name)
+			}
 			out := kmsg.DescribeProducersResponseTopicPartition{Partition: i, ErrorCode: code(err)}
 			for _, p := range producers {
 				out.ActiveProducers = append(out.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{

@@ -94,10 +94,11 @@ func (c *connection) expectOffsets(id string) {
 	if !c.mayHang {
 		return
 	}
-	c.wakeups.cancel(id)
-	c.wakeups.expected.Store(id, time.AfterFunc(hangTimeout, func() {
-		c.wakeups.cancel(id)
-		c.wakeups.suspect(afterHang)
+	w := &c.wakeups // The timer must not read the connection's server.
+	w.cancel(id)
+	w.expected.Store(id, time.AfterFunc(hangTimeout, func() {
+		w.cancel(id)
+		w.suspect(afterHang)
 		c.close(fmt.Errorf("the transaction %.300q has not sent its offsets; a new connection makes librdkafka look for its coordinator", id))
 	}))
 }

@@ -28,26 +28,32 @@ import (
 
 const namespace streamlog.Namespace = "schemas"
 
-// Registry serves the schemas of one log.
+// Registry serves the schemas of one log. In a shard other than the root, it is a copy that can only be read.
 type Registry struct {
 	log *streamlog.Log
 	// changing serialises changes, and is taken before mu. Its holder may read the catalog without mu.
 	changing chan struct{}
 	mu       sync.RWMutex
 	catalog  *catalog
+	// copied guards loaded, which has the values that load has last applied.
+	copied streamlog.ValuesCache
+	loaded map[string][]byte
 }
 
 // Open loads the registry of a log, and lets the log's streams check their records against it.
 func Open(log *streamlog.Log) (*Registry, error) {
 	r := &Registry{log: log, changing: make(chan struct{}, 1), catalog: newCatalog()}
-	if err := r.catalog.apply(log.Values(namespace)); err != nil {
-		return nil, fmt.Errorf("reading the schema registry: %w; run the release that has written it", err)
+	if err := r.load(); err != nil {
+		return nil, err
 	}
 	log.CheckSchemasWith(r.recordCheck)
 	return r, nil
 }
 
 func (r *Registry) read(f func(*catalog) (any, error)) (any, error) {
+	if err := r.Refresh(); err != nil {
+		return nil, err
+	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return f(r.catalog)
@@ -55,6 +61,9 @@ func (r *Registry) read(f func(*catalog) (any, error)) (any, error) {
 
 // change commits what decide has added to put, and returns its response.
 func (r *Registry) change(ctx context.Context, decide func(c *catalog, put change) (any, error)) (any, error) {
+	if r.log.Shard() != streamlog.Root {
+		return nil, streamlog.ErrNotLeader
+	}
 	select {
 	case r.changing <- struct{}{}:
 	case <-ctx.Done():

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"github.com/weirflow/weir/streamlog"
 )
 
 // HeaderSize is the length of the zero byte and the schema id with which Confluent's serializers begin a key or value.
@@ -19,6 +21,9 @@ func IDOf(data []byte) int {
 
 // recordCheck implements [streamlog.SchemaCheck]. It takes the lock only when a record has another id than the one before.
 func (r *Registry) recordCheck(subject string) (check func(data []byte) error, done func()) {
+	if err := r.Refresh(); err != nil {
+		return func([]byte) error { return err }, func() {}
+	}
 	var current int
 	var from *cached
 	var validate func([]byte) error
@@ -52,7 +57,7 @@ func (r *Registry) schemaIn(subject string, id int) (*cached, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if !slices.ContainsFunc(r.catalog.subjects[subject], func(v version) bool { return v.ID == id && !v.Deleted }) {
-		return nil, fmt.Errorf("its schema id %d is not a version of subject %q; register the schema there", id, subject)
+		return nil, fmt.Errorf("its schema id %d is not a version of subject %q; %w", id, subject, streamlog.ErrUnknownSchema)
 	}
 	return r.catalog.cached(id)
 }

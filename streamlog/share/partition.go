@@ -75,6 +75,9 @@ func New(start int64) *Partition {
 	return &Partition{start: start, runs: []run{{end: math.MaxInt64}}}
 }
 
+// Clone returns an independent copy of the state.
+func (p *Partition) Clone() *Partition { return &Partition{start: p.start, runs: slices.Clone(p.runs)} }
+
 // Start returns the offset of the first record that is not done.
 func (p *Partition) Start() int64 { return p.start }
 

@@ -265,7 +265,7 @@ func (p *partition) rewrittenEnd() int64 {
 const (
 	// maxClosedRanges is the number of ranges in other shards above which the leader merges some into its own files.
 	maxClosedRanges = 32
-	// mergedRanges is the number of ranges in one merge.
+	// mergedRanges is the least number of ranges in one merge.
 	mergedRanges = 8
 )
 
@@ -277,14 +277,22 @@ func (s *state) planMerge(p *partition) (best Range) {
 	}
 	chain := s.chain(p)
 	least := int64(math.MaxInt64)
-	for i := range len(chain) - mergedRanges { // The last range may still grow.
+	for first := range chain {
+		// The result must not touch another range of this log, or the list of rewritten ranges would grow with each merge.
+		end := first + mergedRanges
+		for end < len(chain) && chain[end].Shard == s.shard {
+			end++
+		}
+		if end >= len(chain) || first > 0 && chain[first-1].Shard == s.shard { // The last range may still grow.
+			continue
+		}
 		var size int64
-		for _, c := range chain[i : i+mergedRanges] {
+		for _, c := range chain[first:end] {
 			size += c.Bytes
 		}
 		if size < least {
 			least = size
-			best = Range{chain[i].Start, chain[i+mergedRanges-1].End}
+			best = Range{chain[first].Start, chain[end-1].End}
 		}
 	}
 	return best

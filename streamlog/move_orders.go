@@ -181,15 +181,8 @@ func (m *mover) handOverLocked(to Shard, handovers []handover) {
 // obeyMoveLocked refuses writes from the moment at which it queues a release, so that this follows all of them.
 func (l *Log) obeyMoveLocked(ctx context.Context, o *moveOrder) error {
 	s := l.mu.state
-	for {
-		at := slices.IndexFunc(o.Release, func(id partitionID) bool { return s.partition(id) != nil && s.streams[id.Stream].blocked })
-		if at < 0 {
-			break
-		}
-		// The segments of a large transaction already have their offsets.
-		if err := l.awaitStreamLocked(ctx, s.nameOf(o.Release[at]).Stream, l.awaitDefinitionsLocked); err != nil {
-			return err
-		}
+	if err := l.awaitUnblockedLocked(ctx, o.Release); err != nil { // The segments of a large commit already have their offsets.
+		return err
 	}
 	for _, id := range o.Release {
 		if p := s.partition(id); p != nil {

@@ -232,6 +232,21 @@ func TestRetentionOfClosedRanges(t *testing.T) {
 	})
 }
 
+func TestVersionsDivideClosedRanges(t *testing.T) {
+	withMovingRig(t, func(o *Options) { o.testing.splitBytes = 700 }, func(c movingRig) {
+		r := c.at(Root)
+		p := r.create("s", 1, nil)
+		r.write(p, numbered(2, 1000)...)
+		before := time.Now().UnixMilli()
+		time.Sleep(time.Second)
+		r.write(p, numbered(1, 1000)...)
+		c.must(r.putInTxn(r.initProducer(), p, "t=open"))
+		c.move(p, 1)
+		r.expectVersion(AsOf{}, "[[{0 1} {1 2} {2 3}]]")
+		r.expectVersion(AsOf{Time: before}, "[[{0 1} {1 2}]]")
+	})
+}
+
 func TestLateTrimSparesNewerRecords(t *testing.T) {
 	withMovingRig(t, nil, func(c movingRig) {
 		p, want := c.scatter(nil)

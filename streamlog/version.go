@@ -290,6 +290,11 @@ func (r *Reader) splitInMemory(of Stream, limit int64, choose func(*stream) ([]p
 	for _, f := range s.packs {
 		stored += f.Pack.Archived
 	}
+	for _, c := range chosen {
+		for _, closed := range c.partition.moves.Elsewhere {
+			stored += closed.Bytes
+		}
+	}
 	size := max(l.o.testing.splitBytes, stored/maxSplits)
 	cursors = map[int]*cursor{}
 	for i, c := range chosen {
@@ -309,6 +314,9 @@ func (r *Reader) splitInMemory(of Stream, limit int64, choose func(*stream) ([]p
 func (p *partition) split(whole Range, size int64) (parts []Range) {
 	var pending int64
 	for _, s := range p.spansFrom(whole.Start) {
+		if s.remote && max(s.Start, whole.Start) < whole.End { // A closed range may have nearly all records, and an open transaction.
+			s = s.clipped(Range{s.Start, min(s.End, whole.End)})
+		}
 		if s.End > whole.End {
 			break
 		} else {

@@ -55,21 +55,22 @@ func (v driver) lookup(ctx context.Context, name string) (options map[string]str
 		return options, nil //nolint:nilerr // Standalone SQL needs no cluster.
 	}
 	defer s.Close()
+	for i := 0; i < len(s.servers) && !s.reached.Load(); i++ {
+		// Any answer will do. Unlike a description, this one does not wait for a broker that is down.
+		_ = s.try(ctx, lookupTimeout, func(ctx context.Context, c *client.Client) error {
+			_, err := c.StreamLeaders(ctx, name)
+			return err
+		})
+	}
+	if !s.reached.Load() {
+		return options, nil
+	}
 	var info streams.Info
-	describe := func(ctx context.Context, c *client.Client) (err error) {
-		info, err = c.Stream(ctx, name)
+	err = s.retry(ctx, nil, requestTimeout, func(ctx context.Context, c *client.Client) (err error) {
+		info, err = c.PartialStream(ctx, name)
 		return err
-	}
-	for range s.servers {
-		err = s.try(ctx, lookupTimeout, describe)
-		if s.reached.Load() {
-			break
-		}
-	}
-	if hasCode(err, api.CodeNoLeader) {
-		err = s.retry(ctx, nil, requestTimeout, describe)
-	}
-	if !s.reached.Load() || hasCode(err, api.CodeNotFound, api.CodeInvalid) {
+	})
+	if hasCode(err, api.CodeNotFound, api.CodeInvalid) {
 		return options, nil
 	} else if err != nil {
 		return nil, err

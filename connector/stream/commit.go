@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -197,7 +198,7 @@ func (c *committer) CommitTogether(ctx context.Context, members []commitgroup.Me
 	}
 	return c.retry(ctx, c.job.Log, requestTimeout+time.Duration(size/slowestCommit)*time.Second, func(ctx context.Context, server *client.Client) error {
 		var writes []streams.Write
-		var parts []prepared
+		var parts [][]prepared
 		planned := make([]streams.Write, len(members))
 		for i, m := range members {
 			w, err := m.Committer.(*committer).plan(ctx, server, checkpoint, outputs[i])
@@ -207,7 +208,7 @@ func (c *committer) CommitTogether(ctx context.Context, members []commitgroup.Me
 			planned[i] = w
 			if w.Next != w.Expected {
 				writes = append(writes, w)
-				parts = append(parts, outputs[i]...)
+				parts = append(parts, outputs[i])
 			}
 		}
 		err := c.send(ctx, server, writes, parts)
@@ -251,9 +252,6 @@ func (c *committer) plan(ctx context.Context, server *client.Client, checkpoint 
 			freshRemedy)
 	case !written:
 		w.Next.Attempt, w.Next.Checkpoint, w.Next.Run = uint64(at.Attempt), uint64(at.Epoch), c.Next(origin, now, at).Run
-		for _, p := range output {
-			w.Bytes += p.Bytes
-		}
 	}
 	return w, nil
 }
@@ -267,8 +265,46 @@ func (c *committer) settle(w streams.Write, err error) {
 	}
 }
 
-// send executes writes. After a conflict, the next attempt reads the markers again.
-func (c *committer) send(ctx context.Context, server *client.Client, writes []streams.Write, parts []prepared) error {
+// send executes writes, whose outputs have the same indexes. After a conflict, the next attempt reads the markers again.
+func (c *committer) send(ctx context.Context, server *client.Client, writes []streams.Write, outputs [][]prepared) error {
+	named, hasUploads := nameUploads(outputs)
+	err := c.transfer(ctx, server, writes, named)
+	if hasUploads && hasCode(err, api.CodeConflict, api.CodeInvalid, api.CodeNotFound) {
+		cmp.Or(c.job.Log, slog.Default()).Info("the uploaded records cannot be committed, as after a move or a failover; sending them from the checkpoint",
+			"err", withoutHint(err))
+		err = c.transfer(ctx, server, writes, outputs)
+	}
+	if hasCode(err, api.CodeConflict, api.CodeNotFound) {
+		return transient(err)
+	}
+	return err
+}
+
+// nameUploads replaces each file that has been uploaded by a frame with the name of its upload.
+func nameUploads(outputs [][]prepared) (named [][]prepared, found bool) {
+	for _, output := range outputs {
+		output = slices.Clone(output)
+		for i, p := range output {
+			if p.Upload != nil {
+				frame := streams.AppendUploadFrame(nil, p.Upload.Name, p.Upload.Batches)
+				output[i] = prepared{Frames: frame, Bytes: int64(len(frame))}
+				found = true
+			}
+		}
+		named = append(named, output)
+	}
+	return named, found
+}
+
+// transfer sends one request with the writes and their frames.
+func (c *committer) transfer(ctx context.Context, server *client.Client, writes []streams.Write, outputs [][]prepared) error {
+	writes = slices.Clone(writes)
+	for i, output := range outputs {
+		for _, p := range output {
+			writes[i].Bytes += p.Bytes
+		}
+	}
+	parts := slices.Concat(outputs...)
 	ctx, fail := context.WithCancelCause(ctx)
 	var copying sync.WaitGroup
 	defer copying.Wait()
@@ -285,13 +321,10 @@ func (c *committer) send(ctx context.Context, server *client.Client, writes []st
 		})
 		return r
 	})
-	if hasCode(err, api.CodeConflict, api.CodeNotFound) {
-		return transient(err)
-	}
-	if err != nil {
+	if err != nil && !hasCode(err, api.CodeConflict, api.CodeNotFound) {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	return nil
+	return err
 }
 
 // copyFrames holds back its last bytes until all files have been verified, so that a corrupt one is never committed.

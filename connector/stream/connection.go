@@ -9,9 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -102,12 +104,50 @@ const (
 	firstContactLimit = 10 * time.Second
 )
 
-// session sends requests to the servers of a cluster. It is safe for concurrent use.
+// session sends requests to the servers and brokers of a cluster. It is safe for concurrent use.
 type session struct {
 	// servers has a client for each address, so that a timeout also leads to the next.
 	servers []*client.Client
 	current atomic.Int64
 	reached atomic.Bool
+	// config has the addresses of all servers.
+	config client.Config
+
+	// ctx is that of the lookups and checks in the background. It ends with Close.
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	mu      struct {
+		sync.Mutex
+		// The lock guards the contents of the maps, which are never replaced.
+		brokers map[brokerAddress]*broker
+		routers map[string]*router
+	}
+}
+
+// maxCached limits the brokers, and the streams, that a session remembers.
+const maxCached = 10_000
+
+// cached returns an element of one of a session's maps, and adds it if necessary.
+func cached[K comparable, V any](s *session, in map[K]*V, key K, create func() *V) *V {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if in[key] == nil {
+		if len(in) == maxCached {
+			clear(in)
+		}
+		in[key] = create()
+	}
+	return in[key]
+}
+
+// background starts a goroutine, unless the session is closed.
+func (s *session) background(run func(context.Context)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() == nil {
+		s.running.Go(func() { run(s.ctx) })
+	}
 }
 
 func (c Connection) open() (*session, error) {
@@ -116,7 +156,9 @@ func (c Connection) open() (*session, error) {
 	if err != nil {
 		return nil, permanent("%w", err)
 	}
-	s := new(session)
+	s := &session{config: config}
+	s.mu.brokers = map[brokerAddress]*broker{}
+	s.mu.routers = map[string]*router{}
 	for address := range strings.SplitSeq(c.Address, ",") {
 		config.Addresses = []string{strings.TrimSpace(address)}
 		server, err := client.New(config)
@@ -124,12 +166,22 @@ func (c Connection) open() (*session, error) {
 			return nil, permanent("%w", err)
 		}
 		s.servers = append(s.servers, server)
+		s.config.Addresses = append(s.config.Addresses, config.Addresses...)
 	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
 
-// Close closes the idle connections.
+// Close ends the work in the background, and closes the idle connections.
 func (s *session) Close() error {
+	s.mu.Lock()
+	s.cancel()
+	brokers := slices.Collect(maps.Values(s.mu.brokers))
+	s.mu.Unlock()
+	s.running.Wait()
+	for _, b := range brokers {
+		b.closeIdle()
+	}
 	for _, server := range s.servers {
 		server.CloseIdle()
 	}

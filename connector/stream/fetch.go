@@ -1,11 +1,13 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weirflow/weir/api"
@@ -19,6 +21,9 @@ import (
 const (
 	// prefetchBytes is the size of the unread batches at which fetching pauses.
 	prefetchBytes = 4 << 20
+	// The requests to several leaders share responseBytes, of which each split is offered at least minSplitBytes.
+	responseBytes = 8 << 20
+	minSplitBytes = 16 << 10
 	// pausedBytes is the size of the batches that paused splits may keep. Any more are fetched again later.
 	pausedBytes = 32 << 20
 	// A request waits for records for longPoll or, while a split may be resumed at any moment, for shortPoll.
@@ -39,6 +44,8 @@ type split struct {
 	// would return as soon as it has one.
 	checked time.Time
 	polled  bool
+	// poll is the request that has the split, including its retries, or nil.
+	poll *poll
 }
 
 func (s *split) reaches(offset int64) bool { return s.End >= 0 && offset >= s.End }
@@ -51,20 +58,30 @@ func (s *split) unfetched() streams.Split {
 	return rest
 }
 
-// fetcher prefetches batches for all splits of a reader, with one request at a time.
+// fetcher prefetches batches for all splits of a reader, with one request at a time to each leader.
 type fetcher struct {
 	*session
-	task *operator.ReaderContext
+	router *router
+	task   *operator.ReaderContext
 	// wake tells the goroutine that it may have work.
 	wake chan struct{}
+	// full is set, under the lock, while fetching waits for the reader to take batches.
+	full atomic.Bool
 	mu   struct {
 		sync.Mutex
 		// order has the splits that have waited longest first.
 		order []*split
-		// interrupt ends the request in progress.
-		interrupt context.CancelFunc
-		err       error
+		polls map[streams.Shard]*poll
+		err   error
 	}
+}
+
+// poll is a request for splits that had the same leader when it was planned.
+type poll struct {
+	leader    streams.Shard
+	request   streams.Read
+	splits    []*split
+	interrupt context.CancelFunc
 }
 
 func (f *fetcher) signal() {
@@ -75,67 +92,113 @@ func (f *fetcher) signal() {
 }
 
 func (f *fetcher) run(ctx context.Context) {
-	for ctx.Err() == nil {
-		request, interrupt := context.WithCancel(ctx)
-		err := f.fetch(request, interrupt)
-		interrupted := request.Err() != nil
-		interrupt()
-		if err != nil && !interrupted {
-			f.mu.Lock()
-			f.mu.err = err
-			f.mu.Unlock()
-			f.task.Wake()
-			return
-		}
-	}
-}
-
-// plan returns the next request and its splits, of which there are none if the buffer is full.
-func (f *fetcher) plan(interrupt context.CancelFunc) (request streams.Read, splits []*split) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.mu.interrupt = interrupt
-	buffered, wait := 0, longPoll
-	for _, s := range f.mu.order {
-		s.polled = false
-		if s.paused {
-			wait = min(wait, shortPoll)
-			continue
-		}
-		buffered += s.bytes
-		if s.reaches(s.fetched) {
-			continue
-		}
-		if s.End >= 0 {
-			wait = 0
-		} else if s.checked.IsZero() { // the source must learn soon that a split is idle
-			wait = min(wait, shortPoll)
-		}
-		request.ID, request.Pin = s.ID, s.Pin
-		request.Splits = append(request.Splits, s.unfetched())
-		splits = append(splits, s)
-	}
-	request.WaitMillis = int(wait.Milliseconds())
-	if buffered >= prefetchBytes {
-		return request, nil
-	}
-	for _, s := range splits {
-		s.polled = true
-	}
-	return request, splits
-}
-
-func (f *fetcher) fetch(ctx context.Context, interrupt context.CancelFunc) error {
-	request, splits := f.plan(interrupt)
-	if len(splits) == 0 {
+	var polling sync.WaitGroup
+	defer polling.Wait()
+	for {
 		select {
 		case <-f.wake:
 		case <-ctx.Done():
+			return
 		}
+		for _, p := range f.plan(f.router.current(ctx)) {
+			request, interrupt := context.WithCancel(ctx)
+			p.interrupt = interrupt
+			polling.Go(func() {
+				defer interrupt()
+				err := f.fetch(request, p)
+				if request.Err() != nil {
+					err = nil
+				}
+				f.complete(p, err)
+			})
+		}
+	}
+}
+
+// plan returns the next requests, of which there are none if the buffer is full. It interrupts the long polls that lack a split.
+func (f *fetcher) plan(at *placement) map[streams.Shard]*poll {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var buffered, unfinished int
+	var anyPaused bool
+	for _, s := range f.mu.order {
+		if s.paused {
+			anyPaused = true
+		} else {
+			buffered += s.bytes
+		}
+	}
+	f.full.Store(buffered >= prefetchBytes)
+	if buffered >= prefetchBytes || f.mu.err != nil {
 		return nil
 	}
+	var planned map[streams.Shard]*poll
+	for _, s := range f.mu.order {
+		if s.paused || s.reaches(s.fetched) {
+			continue
+		}
+		unfinished++
+		leader := at.leader(s.Partition)
+		if running := cmp.Or(s.poll, f.mu.polls[leader]); running != nil {
+			if (s.poll == nil || running.leader != leader) && running.request.WaitMillis > int(shortPoll.Milliseconds()) {
+				running.interrupt()
+			}
+			continue
+		}
+		if planned == nil {
+			planned = map[streams.Shard]*poll{}
+		}
+		if planned[leader] == nil {
+			planned[leader] = &poll{leader: leader, request: streams.Read{ID: s.ID, WaitMillis: int(longPoll.Milliseconds())}}
+		}
+		planned[leader].addLocked(s, anyPaused)
+	}
+	for leader, p := range planned {
+		f.mu.polls[leader] = p
+		if len(p.splits) < unfinished {
+			p.request.SplitBytes = max(responseBytes/unfinished, minSplitBytes)
+		}
+	}
+	return planned
+}
+
+func (p *poll) addLocked(s *split, anyPaused bool) {
+	if s.End >= 0 {
+		p.request.WaitMillis = 0
+	} else if anyPaused || s.checked.IsZero() { // the source must learn soon that a split is idle
+		p.request.WaitMillis = min(p.request.WaitMillis, int(shortPoll.Milliseconds()))
+	}
+	p.request.Pin = s.Pin
+	p.request.Splits = append(p.request.Splits, s.unfetched())
+	p.splits = append(p.splits, s)
+	s.poll = p
+	s.polled = true
+}
+
+// complete makes the splits of a request available for the next.
+func (f *fetcher) complete(p *poll, err error) {
+	f.mu.Lock()
+	delete(f.mu.polls, p.leader)
+	for _, s := range p.splits {
+		s.poll = nil
+	}
+	f.mu.err = cmp.Or(f.mu.err, err)
+	f.mu.Unlock()
+	f.signal()
+	if err != nil {
+		f.task.Wake()
+	}
+}
+
+func (f *fetcher) fetch(ctx context.Context, p *poll) error {
+	request := p.request
+	splits := p.splits
 	return f.retry(ctx, f.task.Log, requestTimeout, func(ctx context.Context, c *client.Client) error {
-		frames, err := c.ReadBatches(ctx, splits[0].Stream, request)
+		frames, err := f.router.read(ctx, c, request)
+		if errors.Is(err, errMoved) {
+			f.store(splits, request, nil)
+			return nil
+		}
 		if hasCode(err, api.CodeConflict, api.CodeNotFound) {
 			return flow.CodePositionLost.Wrap(permanent("cannot continue reading: %s", withoutHint(err)), freshRemedy)
 		}

@@ -166,7 +166,10 @@ func (c *Cursor) fetch(ctx context.Context, p *readAhead, partition int32, offse
 	request := streams.Read{ID: c.id, Splits: []streams.Split{{Partition: partition, Start: offset, End: -1}},
 		SplitBytes: min(max(2*p.responseBytes, minReadAhead), maxReadAhead, cursorBytes/4/len(c.partitions))}
 	p.batches, err = holderRequest(ctx, c.holder, func(ctx context.Context, cl *client.Client) ([]batch.Batch, error) {
-		frames, err := cl.ReadBatches(ctx, c.name, request)
+		frames, err := c.holder.session.routerOf(c.name, nil).read(ctx, cl, request)
+		if err == nil && len(frames) == 0 { // A broker that has been replaced lacks the latest records.
+			frames, err = cl.ReadBatches(ctx, c.name, request)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/api/client"
+	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/streamlog/batch"
@@ -43,7 +44,8 @@ func newReader(config *sourceConfig, task *operator.ReaderContext) (_ *reader, e
 	r.task = task
 	r.wake = make(chan struct{}, 1)
 	r.stop = stop
-	r.mu.interrupt = func() {}
+	r.router = r.routerOf(config.name, task.Log)
+	r.mu.polls = map[streams.Shard]*poll{}
 	r.reached.Store(true) // the enumerator has reached the cluster before
 	r.fetching.Go(func() { r.run(ctx) })
 	return r, nil
@@ -69,9 +71,6 @@ func (r *reader) Add(assigned operator.Split) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.order = append(r.mu.order, s)
-	if s.End < 0 {
-		r.mu.interrupt()
-	}
 	r.signal()
 	return nil
 }
@@ -214,7 +213,9 @@ func (r *reader) decode(b batch.Batch) error {
 
 // finish reports whether the current split has ended, and then forgets it.
 func (r *reader) finish() bool {
-	r.signal()
+	if r.full.Load() {
+		r.signal()
+	}
 	s := r.current
 	if !s.reaches(s.Start) {
 		return false

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -51,7 +50,11 @@ func (v driver) writeDatabase(d *connector.Definition) (connector.DatabaseTarget
 		return s.registry(), nil
 	}
 	t := replica.NewTopicTarget(encoding.Encoder, streamsReader{c}, func(task *operator.WriterContext) (replica.Topics, error) {
-		return &streamsWriter{SinkOptions: o, task: task, open: map[string]*encodingWriter[connector.Message]{}}, nil
+		uploads, err := newUploader(c, task)
+		if err != nil {
+			return nil, err
+		}
+		return &streamsWriter{SinkOptions: o, task: task, uploads: uploads, open: map[string]*encodingWriter[connector.Message]{}}, nil
 	})
 	t.Info = operator.SinkInfo{Kind: "stream", Attrs: []graph.Attr{{Key: "address", Value: c.withDefaults().Address}}}
 	t.Committer = func(_ *replica.Job, job *operator.CommitterContext) (operator.Committer, error) {
@@ -68,6 +71,7 @@ func (v driver) writeDatabase(d *connector.Definition) (connector.DatabaseTarget
 type streamsWriter struct {
 	SinkOptions
 	task    *operator.WriterContext
+	uploads *uploader
 	open    map[string]*encodingWriter[connector.Message]
 	headers Headers // of the messages that are being written
 }
@@ -77,7 +81,7 @@ func (w *streamsWriter) Create(name string, keyed bool) error {
 	if keyed {
 		spec.Config = map[string]string{"cleanup.policy": "compact"}
 	}
-	return w.request(w.task.Context, w.task.Log, func(ctx context.Context, server *client.Client) error {
+	return w.uploads.retry(w.task.Context, w.task.Log, requestTimeout, func(ctx context.Context, server *client.Client) error {
 		info, err := server.Stream(ctx, name)
 		if one := w.open[name]; one != nil && err == nil {
 			one.maxBatch = maxBatchOf(info)
@@ -97,7 +101,7 @@ func (w *streamsWriter) Write(name, writer string, messages []connector.Message)
 		w.headers = w.headers.With(replica.WriterHeader, []byte(writer))
 	}
 	if w.open[name] == nil {
-		one, err := newWriter(&sinkConfig{name, w.SinkOptions}, w.task)
+		one, err := newWriter(name, w.uploads, w.task)
 		if err != nil {
 			return err
 		}
@@ -134,11 +138,11 @@ func (*streamsWriter) Empty() ([]byte, error) { return msgpack.Marshal([][]byte{
 func (*streamsWriter) Idle() error            { return nil }
 func (*streamsWriter) Tick(flow.Time) error   { return nil }
 
-func (w *streamsWriter) Close() (err error) {
+func (w *streamsWriter) Close() error {
 	for _, one := range w.open {
-		err = errors.Join(err, one.Close())
+		one.abort()
 	}
-	return err
+	return w.uploads.Close()
 }
 
 // streamsCommitter commits the records of all streams in one transaction. Streams appear while the job runs, so it cannot claim
@@ -178,7 +182,7 @@ func (c *streamsCommitter) CommitAll(ctx context.Context, all []operator.Committ
 	checkpoint := uint64(all[len(all)-1].Epoch)
 	return s.retry(ctx, s.job.Log, requestTimeout+time.Duration(size/slowestCommit)*time.Second, func(ctx context.Context, server *client.Client) error {
 		var writes []streams.Write
-		var parts []prepared
+		var parts [][]prepared
 		for _, name := range slices.Sorted(maps.Keys(byStream)) {
 			from := byStream[name][0]
 			w, err := s.readMarker(ctx, server, name, from.ID, claim.Origin{Job: from.Job, Operator: from.Operator})
@@ -189,11 +193,8 @@ func (c *streamsCommitter) CommitAll(ctx context.Context, all []operator.Committ
 			if now := w.Expected; now.Attempt > w.Next.Attempt || now.Attempt == w.Next.Attempt && now.Checkpoint >= checkpoint {
 				continue
 			}
-			for _, p := range byStream[name] {
-				w.Bytes += p.Bytes
-			}
 			writes = append(writes, w)
-			parts = append(parts, byStream[name]...)
+			parts = append(parts, byStream[name])
 		}
 		if len(writes) == 0 {
 			return nil
@@ -242,7 +243,7 @@ func (r streamsReader) Read(ctx context.Context, name string, of replica.Range, 
 		splits := []streams.Split{{Partition: of.Partition, Start: of.Start, End: of.End}}
 		var batches map[int][]batch.Batch
 		err = s.retry(ctx, nil, requestTimeout, func(ctx context.Context, server *client.Client) error {
-			frames, err := server.ReadBatches(ctx, name, streams.Read{ID: info.ID, Splits: splits, WaitMillis: int(longPoll.Milliseconds())})
+			frames, err := s.routerOf(name, nil).read(ctx, server, streams.Read{ID: info.ID, Splits: splits, WaitMillis: int(longPoll.Milliseconds())})
 			if err == nil {
 				batches, err = parseFrames(frames, splits)
 			}

@@ -60,8 +60,13 @@ func (s *sinkConfig) Info() operator.SinkInfo {
 }
 
 func (s *sink[T]) Writer(ctx *operator.WriterContext) (operator.Writer[T], error) {
-	w, err := newWriter(&s.sinkConfig, ctx)
+	uploads, err := newUploader(s.Connection, ctx)
 	if err != nil {
+		return nil, err
+	}
+	w, err := newWriter(s.name, uploads, ctx)
+	if err != nil {
+		_ = uploads.Close() // It cannot fail.
 		return nil, err
 	}
 	return &encodingWriter[T]{w, s.encode}, nil
@@ -78,6 +83,8 @@ type prepared struct {
 	Bytes    int64            `msgpack:"bytes"`
 	Frames   []byte           `msgpack:"frames,omitempty"`
 	File     *checkpoint.File `msgpack:"file,omitempty"`
+	// Upload is set if the leaders have received a copy of the file.
+	Upload *uploaded `msgpack:"upload,omitempty"`
 }
 
 const (
@@ -102,22 +109,26 @@ type writer struct {
 
 	next prepared
 	file operator.StagedWriter
+	// upload is the copy of file, or nil.
+	upload  *upload
+	uploads *uploader
 }
 
-func newWriter(config *sinkConfig, task *operator.WriterContext) (*writer, error) {
+func newWriter(name string, uploads *uploader, task *operator.WriterContext) (*writer, error) {
 	if task.Staging == nil {
 		return nil, errors.New("stream: this run has no storage in which to stage records until their checkpoint completes")
 	}
 	var info streams.Info
-	err := config.request(task.Context, task.Log, func(ctx context.Context, c *client.Client) (err error) {
-		info, err = c.Stream(ctx, config.name)
+	err := uploads.retry(task.Context, task.Log, requestTimeout, func(ctx context.Context, c *client.Client) (err error) {
+		info, err = c.Stream(ctx, name)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	w := &writer{
-		task: task, builders: make([]batch.Builder, max(info.Partitions, 1)), partitioner: kgo.StickyKeyPartitioner(nil).ForTopic(info.Name),
+		uploads: uploads,
+		task:    task, builders: make([]batch.Builder, max(info.Partitions, 1)), partitioner: kgo.StickyKeyPartitioner(nil).ForTopic(info.Name),
 		next: prepared{Job: string(task.Job), Operator: string(task.Operator), Attempt: task.Attempt, Stream: info.Name, ID: info.ID},
 	}
 	w.maxBatch = maxBatchOf(info)
@@ -181,7 +192,9 @@ func (w *writer) flush(partition int) (err error) {
 		if w.file, err = w.task.Staging.Create(w.task.Context, "stream"); err != nil {
 			return err
 		}
+		w.upload = w.uploads.begin(w.next.Stream, w.next.ID)
 	}
+	w.uploads.add(w.upload, w.next.Frames)
 	_, err = w.file.Write(w.next.Frames)
 	w.next.Frames = w.next.Frames[:0]
 	return err
@@ -198,11 +211,13 @@ func (w *writer) Prepare(flow.Barrier) ([]byte, error) {
 	}
 	p := w.next
 	if w.file != nil {
+		w.uploads.startRound()
 		file, err := w.file.Commit()
 		if err != nil {
 			return nil, err
 		}
 		p.File = &file
+		p.Upload = w.uploads.finish(w.upload)
 		w.file = nil
 	}
 	w.next.Records = 0
@@ -215,11 +230,15 @@ func (w *writer) Prepare(flow.Barrier) ([]byte, error) {
 func (*writer) Idle() error          { return nil }
 func (*writer) Tick(flow.Time) error { return nil }
 
-func (w *writer) Close() error {
+func (w *writer) abort() {
 	if w.file != nil {
 		w.file.Abort()
 	}
-	return nil
+}
+
+func (w *writer) Close() error {
+	w.abort()
+	return w.uploads.Close()
 }
 
 type encodingWriter[T any] struct {

@@ -7,10 +7,12 @@
 //     and so is a stream that has been deleted and created again.
 //  2. A bounded source reads one version of its stream, which has all of a job's checkpoint or none of it.
 //  3. The sinks of a job that use the same connection commit each checkpoint in one transaction, with their commit
-//     markers. Nothing is sent to a stream before its checkpoint has completed.
+//     markers. Nothing is appended to a stream before its checkpoint has completed.
 //  4. The records that a reader has fetched, and those that a writer has not staged, are bounded in bytes.
+//  5. Tasks exchange batches with the leaders of their partitions if they can. Whatever fails there is repeated at the
+//     address that the user has given, so only that address is needed for correctness.
 //
-// A reader has one goroutine, which fetches for all its splits. Everything else runs on the goroutine of its caller.
+// A reader fetches, and a writer uploads, with a goroutine for each leader. Close ends them.
 package stream
 
 import (

@@ -150,28 +150,30 @@ func TestSourceDoesNotSkip(t *testing.T) {
 	r.fails(sourcetest.Start(t, source, realTime, state).Fail(), "created again")
 }
 
+// count returns how often the stream s has a value.
+func (r rig) count(value string) (n int) {
+	reader := r.Log().NewReader()
+	defer reader.Close()
+	for p := range int32(3) {
+		_, err := reader.Records(streamlog.Partition{Stream: "s", Index: p}, 0, func(record batch.Record) bool {
+			if string(record.Value) == value {
+				n++
+			}
+			return true
+		})
+		r.must(err)
+	}
+	return n
+}
+
 func TestSinkSurvives(t *testing.T) {
 	r := start(t)
 	var commits atomic.Int64
 	r.LoseResponse.Store(new(func(q *http.Request) bool { return strings.HasSuffix(q.URL.Path, "/commit") && commits.Add(1)%9 == 0 }))
-	count := func(value string) (n int) {
-		reader := r.Log().NewReader()
-		defer reader.Close()
-		for p := range int32(3) {
-			_, err := reader.Records(streamlog.Partition{Stream: "s", Index: p}, 0, func(record batch.Record) bool {
-				if string(record.Value) == value {
-					n++
-				}
-				return true
-			})
-			r.must(err)
-		}
-		return n
-	}
 	// Some checkpoints are small enough for the manifest, and others need a file.
-	sinktest.Survive(t, r.sink("s"), 4, func(n int) string { return fmt.Sprintf("%*d", n%7/6*20_000, n) }, count)
+	sinktest.Survive(t, r.sink("s"), 4, func(n int) string { return fmt.Sprintf("%*d", n%7/6*20_000, n) }, r.count)
 	ahead.Stops(t, r.sink("ahead"), true, func(n int) string { return fmt.Sprint(n) })
-	r.must(sinktest.Backup(t, r.sink("s"), func(n int) string { return fmt.Sprint("backup", n) }, func(v string) bool { return count(v) > 0 }))
+	r.must(sinktest.Backup(t, r.sink("s"), func(n int) string { return fmt.Sprint("backup", n) }, func(v string) bool { return r.count(v) > 0 }))
 }
 
 func (r rig) startJob() *sinktest.Job[string] {

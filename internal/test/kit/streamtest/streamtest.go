@@ -42,17 +42,22 @@ func Start(t *testing.T) *Server {
 		Log: slog.New(slog.DiscardHandler), Rate: 1e6, Burst: 1e6,
 		Streams: func() (web.Streams, error) { return s.open.Load(), nil },
 	})
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(s.losing(handler))
+	t.Cleanup(server.Close)
+	s.URL = server.URL
+	return s
+}
+
+// losing applies LoseResponse.
+func (s *Server) losing(handler http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if lose := s.LoseResponse.Load(); lose != nil && (*lose)(r) {
 			handler.ServeHTTP(httptest.NewRecorder(), r)
 			// No invariant is broken: this is how a handler closes its connection.
 			panic(http.ErrAbortHandler)
 		}
 		handler.ServeHTTP(w, r)
-	}))
-	t.Cleanup(server.Close)
-	s.URL = server.URL
-	return s
+	})
 }
 
 // Log returns the current log.
@@ -74,6 +79,10 @@ func (s *Server) Restore(backup io.Reader) {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { _ = log.Close() }) // it is in memory
+	s.open.Store(s.serve(log))
+}
+
+func (s *Server) serve(log *streamlog.Log) *served {
 	registry, err := schemaregistry.Open(log)
 	if err != nil {
 		s.t.Fatal(err)
@@ -82,5 +91,5 @@ func (s *Server) Restore(backup io.Reader) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.open.Store(&served{service.Service{Log: log, Coordinator: groups, Partitions: 1}, registry})
+	return &served{service.Service{Log: log, Coordinator: groups, Partitions: 1}, registry}
 }

@@ -60,7 +60,7 @@ func TestPage(t *testing.T) {
 	cmd.Env = append(os.Environ(), "ADMIN="+link(t, c.Client(token.Admin)), "DATA="+link(t, c.Client(token.Data)), "READER="+link(t, c.Client(token.Read)),
 		"ANALYST="+link(t, c.Client(token.Submit)), "VISITOR="+link(t, c.Client(token.Data)),
 		"OPERATOR="+link(t, c.Client(token.Submit)), "DATED="+build(t, dir, "cmd/weir/testdata/jobs/dated"),
-		"LEDGERS="+link(t, slowLedgers(ctx, t, weir, dir)), "STREAMS="+link(t, c.Client(token.Admin)),
+		"LEDGERS="+link(t, slowLedgers(ctx, t, weir, dir)), "STREAMS="+link(t, c.Client(token.Admin)), "BROKERS="+link(t, threeBrokers(t)),
 		"DATABASE="+link(t, database.Client(token.Submit)), "DATABASE_READER="+link(t, database.Client(token.Data)),
 		"OBJECTS="+link(t, objects.Client(token.Admin)), "KAFKA="+objects.Nodes()[0].Kafka, "POSTGRES="+objects.Nodes()[0].Postgres,
 		"CITY="+link(t, alone(t, city)), "HUNG="+link(t, hungJob(t)), "SHOP="+shop, "STATE="+filepath.Join(dir, "state"))

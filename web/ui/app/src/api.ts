@@ -121,3 +121,7 @@ export const ended: string[] = ["finished", "stopped", "cancelled", "failed"];
 
 export const stream = (name: string, rest = "") => `/v1/streams/${encodeURIComponent(name)}${rest}`;
 export const job = (name: string, rest = "") => `/v1/jobs/${encodeURIComponent(name)}${rest}`;
+
+/** describeStream also succeeds while some partitions are offline. A leader of release 0.3.0 lacks the parameter for that. */
+export const describeStream = (name: string, signal: AbortSignal): Promise<Stream> =>
+  get<Stream>(stream(name), { partial: "true" }, signal).catch((err: Refused) => (err.code === "invalid" ? get<Stream>(stream(name), {}, signal) : Promise.reject(err)));

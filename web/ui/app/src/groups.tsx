@@ -1,4 +1,5 @@
 import { get, type Schemas } from "./api";
+import { offlineNote } from "./brokers";
 import { toGroup } from "./cluster";
 import { Empty } from "./connect";
 import { exact } from "./format";
@@ -25,6 +26,7 @@ export function GroupTable() {
           scope="groups-"
           items={groups}
           id={(g) => g.name}
+          note={offlineNote}
           columns={[
             { title: "Group", value: (g) => g.name, cell: (g) => <a href={toGroup(g.name)}>{g.name}</a> },
             { title: "State", value: (g) => g.state, cell: (g) => <Status of={g.state} /> },
@@ -53,12 +55,14 @@ export function GroupPage({ name }: { name: string }) {
         scope="partitions-"
         items={g.partitions ?? []}
         id={(p) => `${p.stream} ${p.partition}`}
+        tone={(p) => (p.error ? "bad" : "")}
+        note={(p) => p.error && `This partition is offline, so the total omits its lag: ${p.error}`}
         columns={[
           { title: "Stream", value: (p) => p.stream, cell: (p) => <a href={to("streams", p.stream)}>{p.stream}</a> },
           { title: "Partition", value: (p) => p.partition, number: true },
           { title: "Committed offset", value: (p) => p.committed, cell: (p) => (p.committed < 0 ? "none" : p.committed), number: true, rest: true },
-          { title: "End offset", value: (p) => p.end, number: true, rest: true },
-          { title: "Lag", value: (p) => (p.committed < 0 ? undefined : p.lag), number: true },
+          { title: "End offset", value: (p) => (p.error ? undefined : p.end), number: true, rest: true },
+          { title: "Lag", value: (p) => (p.committed < 0 || p.error ? undefined : p.lag), number: true },
           { title: "Client", value: (p) => p.client, rest: true },
         ]}
       />

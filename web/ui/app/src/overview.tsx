@@ -1,5 +1,5 @@
 import { useContext } from "preact/hooks";
-import { ended, get, mostItems, stream, type Agent, type Database, type Job, type Schemas, type Stream } from "./api";
+import { describeStream, ended, get, mostItems, type Agent, type Database, type Job, type Schemas, type Stream } from "./api";
 import { clusterName, Endpoints, jobProblem, jobTone, objectProblem, objectTone, severity, toDatabase, toGroup, toObject, type Tone } from "./cluster";
 import { agentTone, useAll, useCatalog, useGroups, useHealth, usePart, useStreams } from "./cluster";
 import { Addresses } from "./connect";
@@ -50,10 +50,15 @@ const ofExport = (s: Stream): Problem => ({
 });
 
 function ofStorage(s: Schemas["StreamStatus"]): Problem {
-  const failures = [s.problem, s.unavailable && `Fragments without a reachable replica: ${s.unavailable}`].filter(Boolean);
+  const failures = [
+    s.problem,
+    s.offline_partitions && `Offline partitions: ${s.offline_partitions}`,
+    s.unavailable && `Fragments without a reachable replica: ${s.unavailable}`,
+  ].filter(Boolean);
   const warnings = [
     s.under_replicated && `Fragments with fewer than three replicas: ${s.under_replicated}`,
     s.misconfigured?.length && `Servers whose storage settings differ from the leader's: ${s.misconfigured.join(", ")}`,
+    ...(s.brokers ?? []).map((b) => b.problem && `Broker ${b.name}: ${b.problem}`),
     ...(s.nodes ?? []).map((n) => n.problem && `${n.name}: ${n.problem}`),
   ].filter(Boolean);
   const tone = failures.length ? "bad" : warnings.length ? "odd" : "";
@@ -77,7 +82,7 @@ export function Overview() {
   const groups = useGroups();
   const storage = usePart("kafka", async (signal) => [await get<Schemas["StreamStatus"]>("/v1/stream-status", {}, signal)], []);
   const exported = (streams.value ?? []).filter((s) => s.config["iceberg.location"]).map((s) => s.name);
-  const describe = (signal: AbortSignal) => Promise.all(exported.slice(0, mostExports).map((name) => get<Stream>(stream(name), {}, signal)));
+  const describe = (signal: AbortSignal) => Promise.all(exported.slice(0, mostExports).map((name) => describeStream(name, signal)));
   const exports = usePart("kafka", describe, [], [exported.join()]);
 
   // A part that cannot be read is a failure itself, so that the page never calls an unknown cluster healthy.

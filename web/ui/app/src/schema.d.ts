@@ -1447,7 +1447,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Get the leader of the streams and the state of their replicas
+         * Get the brokers with their load, the moves, and the state of the replicas
          * @description Requires a token with the role read.
          */
         get: operations["getStreamStatus"];
@@ -1537,6 +1537,123 @@ export interface paths {
         get: operations["backupStreams"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stream-spread": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Let all brokers lead partitions; the cluster can then no longer be downgraded
+         * @description Requires a token with the role admin.
+         */
+        post: operations["spreadStreams"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/reassign": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Move partitions to another broker, or cancel their moves
+         * @description Requires a token with the role admin.
+         */
+        post: operations["reassignPartitions"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/leaders": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Get the addresses of the brokers that lead a stream's partitions
+         * @description Requires a token with the role read.
+         */
+        get: operations["getPartitionLeaders"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stream-broker": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Get the id of this broker's agent */
+        get: operations["getBrokerIdentity"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/leader-read": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Read record batches of partitions that this broker leads
+         * @description Requires a token with the role data, or with the grant consume.
+         */
+        post: operations["readFromLeader"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/streams/{stream}/upload": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Give this broker record batches that a later commit appends
+         * @description Requires a token with the role submit, or with the grant produce.
+         */
+        post: operations["uploadBatches"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2934,6 +3051,21 @@ export interface components {
             /** @description Cancel abandons the move, unless the copy is already complete. */
             cancel?: boolean;
         };
+        /** @description Broker describes an agent that leads partitions. */
+        StreamBroker: {
+            name: string;
+            /** @description ID is the broker id that Kafka clients see. */
+            id: number;
+            zone?: string;
+            /** @description Shards has the numbers of the logs that the broker has open. Shard 0 is that of the coordinator. */
+            shards: number[];
+            /** @description Partitions is the number of partitions that the broker leads. */
+            partitions: number;
+            load: components["schemas"]["StreamLoad"];
+            draining?: boolean;
+            /** @description Problem is why the broker does not serve its partitions. */
+            problem?: string;
+        };
         /** @description Export is the progress of a stream's Iceberg table. */
         StreamExport: {
             /** @description Lag is the number of offsets that the table does not cover yet. */
@@ -2972,6 +3104,8 @@ export interface components {
             lag: number;
             /** @description Partitions has those with a committed offset or an assignment. Lists omit it. */
             partitions?: components["schemas"]["StreamGroupPartition"][];
+            /** @description OfflinePartitions counts those whose leader does not answer. The lag omits them. */
+            offline_partitions?: number;
         };
         /** @description GroupList holds all consumer groups, sorted by name. */
         StreamGroupList: {
@@ -2988,6 +3122,8 @@ export interface components {
             lag: number;
             /** @description Client is the client id and the host of the member to which the partition is assigned. */
             client?: string;
+            /** @description Error is why the partition is offline. Its end and the lag are then unknown. */
+            error?: string;
         };
         /** @description Header is a header of a record. Its value has the same two forms as that of the record. */
         StreamHeader: {
@@ -3012,6 +3148,8 @@ export interface components {
         /** @description HoldList has the holds of all streams. */
         StreamHoldList: {
             items: components["schemas"]["StreamHold"][];
+            /** @description Offline names the streams whose holds are missing, because the leader of a partition does not answer. */
+            offline?: string[];
             /** @description Version changes with the holds. */
             version: string;
         };
@@ -3024,6 +3162,10 @@ export interface components {
             /** @description Starts has the offsets, by partition, to which the hold advances. A hold never moves back. */
             starts?: number[];
             release?: boolean;
+        };
+        /** @description Identity lets a client check that an address leads to the expected broker, before it sends a token there. */
+        StreamIdentity: {
+            agent: string;
         };
         /** @description Info describes a stream. */
         StreamInfo: {
@@ -3051,12 +3193,30 @@ export interface components {
             export?: components["schemas"]["StreamExport"];
             /** @description Holds has those of the sources whose rows the stream stores. Lists omit it. */
             holds?: components["schemas"]["StreamHold"][];
+            /** @description OfflinePartitions counts the partitions whose leader does not answer. The totals omit them. */
+            offline_partitions?: number;
+            /** @description Moves has the moves in progress, and then the recent ones, newest first. Only a partial description has it. */
+            moves?: components["schemas"]["StreamMove"][];
+        };
+        /** @description Leaders tells a job where to read and write the partitions of a stream. It is empty unless the streams are spread, and may be outdated. */
+        StreamLeaders: {
+            /** @description Partitions has, for each partition, the index of its element in the list of shards. */
+            partitions?: number[];
+            shards?: components["schemas"]["StreamShard"][];
+            /** @description Relayed means that the caller cannot authenticate to other agents, and that the one which has answered reads from the leaders for it. */
+            relayed?: boolean;
         };
         /** @description List is a page of streams, sorted by name. */
         StreamList: {
             items: components["schemas"]["StreamInfo"][];
             /** @description Next is the cursor of the next page, if there is one. */
             next?: string;
+        };
+        /** @description Load is the recent traffic of a partition or a broker, per second. */
+        StreamLoad: {
+            bytes_in: number;
+            bytes_out: number;
+            requests: number;
         };
         /** @description Marker is a commit marker: it records the latest checkpoint that a sink has written to a stream. */
         StreamMarker: {
@@ -3066,6 +3226,18 @@ export interface components {
             run: string;
             /** @description Expendable means that no job will resume from the marker. */
             expendable?: boolean;
+        };
+        /** @description Move is the reassignment of a partition from one broker to another. It copies no records. */
+        StreamMove: {
+            stream: string;
+            partition: number;
+            from: string;
+            to: string;
+            /** @description StartedMillis is 0 if the move began under an earlier coordinator. */
+            started_ms?: number;
+            finished?: boolean;
+            /** @description PauseMillis is how long the partition of a finished move accepted no writes. */
+            pause_ms?: number;
         };
         /** @description Node describes an agent that stores replicas. */
         StreamNode: {
@@ -3105,6 +3277,15 @@ export interface components {
             bytes: number;
             /** @description Unstable is the number of offsets from the first record of an open transaction on. They cannot be read yet. */
             unstable?: number;
+            /** @description Leader is the name of the broker that serves the partition. It and the fields below are set only if the streams are spread. */
+            leader?: string;
+            /** @description LeaderEpoch rises with each move and each failover. */
+            leader_epoch?: number;
+            /** @description MovingTo is the name of the next leader during a move. */
+            moving_to?: string;
+            load?: components["schemas"]["StreamLoad"];
+            /** @description Error is why the partition is offline. Its offsets and its size are then unknown. */
+            error?: string;
         };
         /** @description Read requests record batches. The response has a frame for each split that has records, with the split's index. The first and last batches may exceed the split. An empty frame means that the response had no room for the records. */
         StreamRead: {
@@ -3115,6 +3296,17 @@ export interface components {
             wait_ms?: number;
             /** @description SplitBytes is the size after which no batch is added for a split. By default, the splits share 8 MiB. */
             split_bytes?: number;
+        };
+        /** @description Reassignment is a request to move partitions to a broker. */
+        StreamReassignment: {
+            /** @description ID is the ID of the stream. If it is set, the request fails for a later stream with the same name. */
+            id?: string;
+            /** @description Partitions defaults to all partitions of the stream. */
+            partitions?: number[];
+            /** @description Broker is the name or the broker id of the new leader. */
+            broker?: string;
+            /** @description Cancel, instead of a broker, cancels the moves of the partitions that are in progress. */
+            cancel?: boolean;
         };
         /** @description Record is a record of a stream. A key or value is a string if it is valid UTF-8, and otherwise is in the base64 field. It is null if both fields are absent. */
         StreamRecord: {
@@ -3129,6 +3321,14 @@ export interface components {
             value?: string;
             value_base64?: string;
             headers?: components["schemas"]["StreamHeader"][];
+        };
+        /** @description Shard says which broker has a log open. Only the number is set while none has. */
+        StreamShard: {
+            number: number;
+            broker?: string;
+            /** @description Agent is the id of the broker's agent, and URL the address of its HTTP API. */
+            agent?: string;
+            url?: string;
         };
         /** @description Sink describes a sink that has written to a stream. */
         StreamSink: {
@@ -3166,7 +3366,7 @@ export interface components {
         StreamStatus: {
             /** @description Storage is local, replicated or bucket. */
             storage: string;
-            /** @description Leader is the name of the server that serves the streams. */
+            /** @description Leader is the name of the server that coordinates the streams. Unless they are spread, it also leads all partitions. */
             leader: string;
             /** @description Problem is why records are being rejected, if they are. */
             problem?: string;
@@ -3179,6 +3379,15 @@ export interface components {
             /** @description Unavailable counts the fragments with no such replica. */
             unavailable: number;
             nodes?: components["schemas"]["StreamNode"][];
+            /** @description Spread means that all brokers lead partitions. Only then are the fields below set. */
+            spread?: boolean;
+            brokers?: components["schemas"]["StreamBroker"][];
+            /** @description OfflinePartitions counts the partitions whose leader does not answer. */
+            offline_partitions?: number;
+            /** @description Moves has the moves in progress, and then the recent ones, newest first. */
+            moves?: components["schemas"]["StreamMove"][];
+            /** @description RelayedBytes is the size of the batches that jobs have read or committed through this coordinator, instead of the partitions' leaders. */
+            relayed_bytes?: number;
         };
         /** @description Version is the retained part of what a stream contained at one moment. */
         StreamVersion: {
@@ -5351,7 +5560,10 @@ export interface operations {
     };
     getStream: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description succeed even if some partitions are offline, and include the stream's moves */
+                partial?: boolean;
+            };
             header?: never;
             path: {
                 stream: string;
@@ -5854,6 +6066,158 @@ export interface operations {
                 };
                 content: {
                     "application/octet-stream": string;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    spreadStreams: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    reassignPartitions: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamReassignment"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamInfo"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getPartitionLeaders: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamLeaders"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    getBrokerIdentity: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamIdentity"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    readFromLeader: {
+        parameters: {
+            query?: {
+                /** @description the shard that leads the partitions; required */
+                shard?: number;
+            };
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamRead"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": string;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    uploadBatches: {
+        parameters: {
+            query?: {
+                /** @description the shard that leads the partitions; required */
+                shard?: number;
+            };
+            header?: never;
+            path: {
+                stream: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/octet-stream": string;
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Done"];
                 };
             };
             default: components["responses"]["Error"];

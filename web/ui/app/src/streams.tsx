@@ -1,13 +1,14 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { ask, get, mostItems, stream, type Refused, type Schemas, type Stream } from "./api";
+import { ask, describeStream, mostItems, stream, type Refused, type Schemas, type Stream } from "./api";
+import { Brokers, loadColumns, Moves, offlineNote, useStreamStatus } from "./brokers";
 import { toSubject, useAll } from "./cluster";
 import { Empty } from "./connect";
 import { bytes, exact } from "./format";
 import { GroupTable } from "./groups";
 import { useLive } from "./hooks";
 import { LineageOf, Readers, streamNode } from "./lineage";
-import { collator, List } from "./list";
+import { collator, List, type Column } from "./list";
 import { useMay } from "./me";
 import { Dialog, Facts, Meter, Notice, Pending, Tabs, Title } from "./parts";
 import { go, to } from "./place";
@@ -53,7 +54,12 @@ export function Streams() {
       ) : (
         list.error && <Notice error={list.error} />
       )}
-      {list.value && <Tabs label="Stream storage" of={[["streams", "Streams", <StreamList of={list.value} />], ["groups", "Consumer groups", <GroupTable />]]} />}
+      {list.value && (
+        <Tabs
+          label="Stream storage"
+          of={[["streams", "Streams", <StreamList of={list.value} />], ["groups", "Consumer groups", <GroupTable />], ["brokers", "Brokers", <Brokers />]]}
+        />
+      )}
     </>
   );
 }
@@ -72,6 +78,8 @@ function StreamList({ of }: { of: Stream[] }) {
         label="Streams"
         items={of.toSorted((a, b) => collator.compare(a.name, b.name))}
         id={(s) => s.id}
+        tone={(s) => (s.offline_partitions ? "bad" : "")}
+        note={offlineNote}
         columns={[
           { title: "Stream", value: (s) => s.name, cell: (s) => <a href={to("streams", s.name)}>{s.name}</a> },
           { title: "Settings", value: (s) => settings(s).join(", "), rest: true },
@@ -87,7 +95,7 @@ function StreamList({ of }: { of: Stream[] }) {
 
 /** StreamPage shows a stream with its records, partitions and readers. */
 export function StreamPage({ name }: { name: string }) {
-  const live = useLive<Stream>((_, signal) => get(stream(name), {}, signal), 2000, [name]);
+  const live = useLive<Stream>((_, signal) => describeStream(name, signal), 2000, [name]);
   const subjects = useSubjects(`${name}-`).value;
   const mayRead = useMay("data");
   const s = live.value;
@@ -99,6 +107,7 @@ export function StreamPage({ name }: { name: string }) {
         <Actions of={s} changed={live.again} />
       </Title>
       {live.error && <Notice error={live.error} />}
+      {!!s.offline_partitions && <p class="notice"><strong>A broker is unavailable.</strong> {offlineNote(s)}</p>}
       {s.export?.error && <p class="notice"><strong>The export to Iceberg has failed.</strong> {s.export.error}</p>}
       <section class="card" aria-label="Details">
         <Facts
@@ -126,28 +135,47 @@ export function StreamPage({ name }: { name: string }) {
   );
 }
 
+type Range = Schemas["StreamRange"];
+
+const isSpread = (s: Stream): boolean => !!s.ranges?.some((r) => r.leader);
+
+const leaderColumns: Column<Range>[] = [
+  { title: "Leader", value: (r) => r.leader },
+  { title: "Leader epoch", value: (r) => r.leader_epoch ?? 0, number: true, rest: true },
+  ...loadColumns,
+];
+
+/** online leaves a cell empty for an offline partition. */
+const online = <T,>(value: (r: Range) => T) => (r: Range) => (r.error ? undefined : value(r));
+
 function Partitions({ of: s }: { of: Stream }) {
-  const note = (r: Schemas["StreamRange"]) => {
+  const note = (r: Range) => {
+    if (r.error) return `This partition is offline: ${r.error}`;
+    if (r.moving_to) return `This partition is moving to ${r.moving_to}.`;
     if (r.unstable) return `An open transaction holds back the last ${exact.format(r.unstable)} offsets.`;
     return s.records > 0 && r.end === 0 ? "This partition has never had a record, which can hold back the watermark of a reader." : undefined;
   };
   return (
-    <List
-      label="Partitions"
-      scope="partitions-"
-      items={s.ranges ?? []}
-      id={(r) => String(r.partition)}
-      tone={(r) => (note(r) ? "odd" : "")}
-      note={note}
-      columns={[
-        { title: "Partition", value: (r) => String(r.partition), cell: (r) => <a href={`${to("streams", s.name)}?partition=${r.partition}`}>{r.partition}</a> },
-        { title: "Start offset", value: (r) => r.start, number: true, rest: true },
-        { title: "End offset", value: (r) => r.end, number: true, rest: true },
-        { title: "Records", value: (r) => r.end - r.start, number: true },
-        { title: "Size", value: (r) => r.bytes, cell: (r) => bytes(r.bytes), number: true },
-        { title: "Share of records", cell: (r) => <Meter of={(r.end - r.start) / (s.records || 1)} title="Share of records" />, rest: true },
-      ]}
-    />
+    <>
+      <List<Range>
+        label="Partitions"
+        scope="partitions-"
+        items={s.ranges ?? []}
+        id={(r) => String(r.partition)}
+        tone={(r) => (r.error ? "bad" : note(r) ? "odd" : "")}
+        note={note}
+        columns={[
+          { title: "Partition", value: (r) => String(r.partition), cell: (r) => <a href={`${to("streams", s.name)}?partition=${r.partition}`}>{r.partition}</a> },
+          ...(isSpread(s) ? leaderColumns : []),
+          { title: "Start offset", value: online((r) => r.start), number: true, rest: true },
+          { title: "End offset", value: online((r) => r.end), number: true, rest: true },
+          { title: "Records", value: online((r) => r.end - r.start), number: true },
+          { title: "Size", value: online((r) => r.bytes), cell: online((r) => bytes(r.bytes)), number: true },
+          { title: "Share of records", cell: online((r) => <Meter of={(r.end - r.start) / (s.records || 1)} title="Share of records" />), rest: true },
+        ]}
+      />
+      <Moves of={s.moves} />
+    </>
   );
 }
 
@@ -178,7 +206,7 @@ function SpecFields({ of }: { of?: Stream }) {
 function Actions({ of, changed }: { of: Stream; changed: () => void }) {
   const mayProduce = useMay("submit");
   const mayManage = useMay("admin");
-  const [[dialog, s], set] = useState<["" | "produce" | "alter" | "delete", Stream]>(["", of]);
+  const [[dialog, s], set] = useState<["" | "produce" | "alter" | "reassign" | "delete", Stream]>(["", of]);
   const [said, say] = useState("");
   const close = () => (set(["", of]), changed());
   const produce = async (field: Field) => {
@@ -191,6 +219,7 @@ function Actions({ of, changed }: { of: Stream; changed: () => void }) {
       {said && <span role="status">{said}</span>}
       {mayProduce && <button onClick={() => set(["produce", of])}>Produce a record</button>}
       {mayManage && <button onClick={() => set(["alter", of])}>Edit</button>}
+      {mayManage && isSpread(of) && <button onClick={() => set(["reassign", of])}>Reassign</button>}
       {mayManage && (
         <button class="danger" onClick={() => set(["delete", of])}>
           Delete
@@ -214,12 +243,36 @@ function Actions({ of, changed }: { of: Stream; changed: () => void }) {
           <p class="reason">A lower retention deletes records. With more partitions, later records of a key may go to another partition.</p>
         </Form>
       )}
+      {dialog === "reassign" && <Reassign of={s} close={close} />}
       {dialog === "delete" && (
         <Form title={`Delete ${s.name}`} action="Delete" close={close} send={() => ask("DELETE", stream(s.name), { query: { id: s.id } }).then(() => go(to("streams")))}>
           <p>The stream, all its records ({exact.format(of.records)}) and the committed offsets of its consumers are deleted permanently.</p>
         </Form>
       )}
     </div>
+  );
+}
+
+function Reassign({ of: s, close }: { of: Stream; close: () => void }) {
+  const brokers = useStreamStatus().value?.brokers ?? [];
+  const send = (field: Field) => {
+    const body: Schemas["StreamReassignment"] = { id: s.id, broker: field("broker"), partitions: field("partitions").match(/\d+/g)?.map(Number) };
+    return ask("POST", stream(s.name, "/reassign"), { body });
+  };
+  return (
+    <Form title={`Reassign ${s.name}`} action="Reassign" close={close} send={send}>
+      <label>
+        Partitions
+        <input name="partitions" pattern=" *\d+([, ]+\d+)* *" placeholder="all" title="Numbers, separated by commas" />
+      </label>
+      <label>
+        New leader
+        <select name="broker" required>
+          {brokers.filter((b) => !b.problem && !b.draining).map((b) => <option key={b.name}>{b.name}</option>)}
+        </select>
+      </label>
+      <p class="reason">A move copies no records. Clients pause briefly, and then continue with the new leader.</p>
+    </Form>
   );
 }
 

@@ -87,6 +87,9 @@ func (r *commitRig) fails(err, want error) {
 	}
 }
 
+// advance moves the clock of the bubble.
+func (r *commitRig) advance(d time.Duration) { time.Sleep(d) }
+
 // root waits until the root is running.
 func (r *commitRig) root() *Log {
 	for {

@@ -67,7 +67,7 @@ func TestStagingStopsTheClockButNotTheProducers(t *testing.T) {
 		r.write(1, "first")
 		r.restartFromSnapshot(1)
 		r.must(r.Log(1).Maintain(r.t.Context()))
-		time.Sleep(time.Second)
+		r.advance(time.Second)
 		r.write(1, "second")
 		if all, times := r.read(1); len(all) != 2 || times[0] != times[1] {
 			r.t.Fatalf("got %q at the times %d", all, times)
@@ -160,7 +160,7 @@ func TestUploadsBypassTheRoot(t *testing.T) {
 			r.fails(r.commit(testSink, 2, func(t *Transaction) error { return t.AddUpload(0, "incomplete", 6) }), ErrConflict)
 			r.expectNoUploads()
 			r.upload("abandoned", 1, "x")
-			time.Sleep(uploadLease + 2*time.Minute)
+			r.advance(uploadLease + 2*time.Minute)
 			r.expectNoUploads()
 			r.expectEverywhere("1", "2")
 		})

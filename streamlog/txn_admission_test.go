@@ -88,7 +88,7 @@ func TestShardRefusesWritesOutsideTheirTxn(t *testing.T) {
 		r.fails(p.send(1, "fenced"), ErrProducerFenced)
 
 		r.must(next.write("timed out"))
-		time.Sleep(2 * time.Minute)
+		r.advance(2 * time.Minute)
 		r.fails(next.send(2, "timed out"), ErrProducerFenced)
 		r.must(r.checkStable(6))
 		r.expectEverywhere("a")

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/weirflow/weir/streamlog/batch"
 )
 
 func TestVersionHasWholeCommits(t *testing.T) {
@@ -16,7 +18,7 @@ func TestVersionHasWholeCommits(t *testing.T) {
 		defer readers.Wait()
 		for step := range 20 {
 			readers.Go(func() {
-				time.Sleep(time.Duration(step) * commitHop)
+				r.advance(time.Duration(step) * commitHop)
 				var v Version
 				err := r.persist(func() (err error) {
 					v, err = r.root().Version(r.t.Context(), r.st, AsOf{})
@@ -45,7 +47,7 @@ func TestVersionOfATimeNeverChanges(t *testing.T) {
 				r.write(2, "before")
 				commit := func() error { return r.commit(testSink, 1, addEverywhere("a")) }
 				finish := r.stall(func() error { return r.persist(commit) })
-				time.Sleep(3 * time.Second) // The version is later than the stopped clock of shard 1.
+				r.advance(3 * time.Second) // The version is later than the stopped clock of shard 1.
 				at := AsOf{Time: time.Now().UnixMilli()}
 				r.expectVersion(at, "[[] [] [{0 1}]]")
 				fault(r)
@@ -68,7 +70,7 @@ func TestPinIsRenewedInAllShards(t *testing.T) {
 				v := r.expectVersion(AsOf{}, "[[{0 1}] [{0 1}] [{0 1}]]")
 				fault(r)
 				pass := func(d time.Duration) {
-					time.Sleep(d)
+					r.advance(d)
 					for shard := range Shard(3) {
 						r.must(r.Log(shard).Maintain(r.t.Context()))
 					}
@@ -87,4 +89,29 @@ func TestPinIsRenewedInAllShards(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestPinDelaysCompactionAcrossShards(t *testing.T) {
+	withCommitRig(t, Config{"cleanup.policy": "compact", "segment.ms": "1000"}, nil, func(r *commitRig) {
+		put := func(value string) error {
+			records := []batch.Record{{Key: []byte("k"), Value: []byte(value)}}
+			_, err := r.Root().AppendRecords(r.t.Context(), r.st, map[int32][]batch.Record{0: records, 1: records, 2: records})
+			return err
+		}
+		compactAfter := func(d time.Duration) {
+			r.advance(d)
+			for shard := range Shard(3) {
+				r.must(r.Log(shard).Compact(r.t.Context()))
+			}
+		}
+		r.must(put("old"))
+		finish := r.stall(func() error { return put("new") })
+		r.expectVersion(AsOf{}, "[[{0 1}] [{0 1}] [{0 1}]]")
+		r.must(finish())
+		r.move(1, 2, 0)
+		compactAfter(PinLease / 2)
+		r.expectEverywhere("old", "new")
+		compactAfter(2 * PinLease)
+		r.expectEverywhere("new")
+	})
 }

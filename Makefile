@@ -224,6 +224,12 @@ FILE_SPANS ?= 2
 stream-scale: ## check the memory and the start of 10,000 partitions with as many files as TERABYTES have, scaled down to FILE_SPANS spans each
 	@WEIR_STREAM_TERABYTES=$(TERABYTES) WEIR_STREAM_FILE_SPANS=$(FILE_SPANS) go test -count=1 -v -timeout 1h -run '^TestScale$$' ./streamlog
 
+PLACEMENT_AGENTS ?= 100 1000
+
+.PHONY: stream-placement
+stream-placement: ## simulate the balancer, the placement of replicas and the load on Raft for clusters of PLACEMENT_AGENTS agents
+	@WEIR_STREAM_AGENTS='$(PLACEMENT_AGENTS)' go test -count=1 -v -run '^TestPlacement(LoadOnRaft)?$$' ./streamlog/balance ./streamlog/replica ./streamlog
+
 STREAM_RUNS ?= 50
 
 .PHONY: stream-chaos

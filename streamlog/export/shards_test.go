@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/internal/test/kit/streamtest"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/batch"
@@ -29,7 +30,7 @@ func TestExportMovesWithTheFirstPartition(t *testing.T) {
 		Config: streamlog.Config{streamlog.IcebergLocation: r.dir, streamlog.IcebergInterval: "1000"}}, false)
 	r.must(err)
 	await := func(what string, condition func() bool) {
-		for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(5 * time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); !condition(); r.must(retry.Sleep(t.Context(), 5*time.Millisecond)) {
 			if time.Now().After(deadline) {
 				t.Fatalf("timed out waiting until %s; the export reports %v", what, exporters[0].Failure(st))
 			}

@@ -82,6 +82,7 @@ func (b *backend) RemoveNode(ctx context.Context, id api.NodeID, force bool) (ap
 	if r.node == nil {
 		return api.Done{}, noNode(id)
 	}
+	r.ownsShards = slices.ContainsFunc(b.view().Shards(), func(s registry.Shard) bool { return s.Owner == r.node.Info.ID })
 	if err := r.check(); err != nil {
 		return api.Done{}, err
 	}
@@ -102,6 +103,7 @@ type removal struct {
 	node            *registry.Node
 	leader          api.NodeID
 	servers         []serverState
+	ownsShards      bool
 	protectReplicas bool
 	replicas        *replica.Status // nil if it is unknown
 }
@@ -114,6 +116,8 @@ func (r removal) check() error {
 		return api.Errorf(api.CodeConflict, "%s is the leader", name).WithHint("weir node lead moves the leadership to another server")
 	case !r.node.Gone() && r.node.Status != api.NodeDrained:
 		return api.Errorf(api.CodeConflict, "%s is up, and is not drained", name).WithHint("stop it, or run weir node drain %s and wait until it is drained", name)
+	case !r.node.Gone() && r.ownsShards:
+		return api.Errorf(api.CodeConflict, "%s still serves partitions, because no other broker can take them", name).WithHint("start or undrain another broker")
 	}
 	remaining := slices.DeleteFunc(slices.Clone(r.servers), func(s serverState) bool { return s.Node.ID == id })
 	for _, s := range remaining {

@@ -43,6 +43,7 @@ func (s *sqlServer) serveStreams(ctx context.Context) (_ *stream.Connection, sto
 		return nil, nil, err
 	}
 	o := web.Options{Streams: a.streams.forHTTP, Log: a.log, Audit: slog.New(slog.DiscardHandler), Rate: childStreamRate, Burst: childStreamRate}
+	o.Broker = a.streams.brokerForHTTP(true)
 	tunnel := &http.Transport{DialContext: s.dialStreams, DialTLSContext: s.dialStreams, MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute}
 	o.Forward = tunnel
 	if o.Tokens, err = token.Open(file, nil, nil); err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/weirflow/weir/web/token"
 )
 
-// openHTTP opens the listener for the API and the metrics. Only a server serves the API, so any other agent runs
+// openHTTP opens the listener for the API and the metrics. Only servers and brokers serve the API, so any other agent runs
 // without the listener if its address is in use, for example by a server on the same host.
 func (a *Agent) openHTTP() error {
 	c := &a.o.Config
@@ -22,7 +22,7 @@ func (a *Agent) openHTTP() error {
 		return fmt.Errorf("listen.http: %w", err)
 	}
 	l, err := a.o.Host.At(c.Listen.HTTP)
-	if errors.Is(err, syscall.EADDRINUSE) && !c.Server.Enabled {
+	if errors.Is(err, syscall.EADDRINUSE) && !c.Server.Enabled && c.Listen.Kafka == "" {
 		a.log.Warn("this agent serves no metrics: configure a separate HTTP address for /metrics", "key", "listen.http", "err", err)
 		return nil
 	}
@@ -64,6 +64,9 @@ func (a *Agent) serveHTTP(ctx context.Context) error {
 		MaxArtifact: int64(c.Limits.Artifact), Rate: float64(c.Limits.RequestsPerSecond), Keys: float64(c.Limits.KeysPerSecond), Locations: c.Locations}
 	// Without TLS all servers are on this host.
 	o.Forward = &http.Transport{TLSClientConfig: a.clientTLS(certs.Server), MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}
+	if c.Listen.Kafka != "" {
+		o.Broker = a.streams.brokerForHTTP(false)
+	}
 	if a.raft == nil {
 		return web.New(nil, o).Serve(ctx, a.http)
 	}

@@ -25,8 +25,8 @@ import (
 // reconcileEvery is how often the Raft configuration is reconciled with the gossip members.
 const reconcileEvery = time.Second
 
-// Run runs the agent until ctx ends or the cluster rejects it. It then kills the executors, leaves the cluster and
-// closes the agent.
+// Run runs the agent until ctx ends or the cluster rejects it. It then hands its partitions over, kills the executors,
+// leaves the cluster and closes the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	a.logAddresses()
 	served := make(chan error, 8+config.MaxListeners)
@@ -67,6 +67,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	case err = <-a.link.rejected:
 	}
 	stop()
+	a.streams.handOverShards(context.WithoutCancel(ctx))
 	a.resignBeforeLeaving(context.WithoutCancel(ctx))
 	stopServing()
 	a.leave(context.WithoutCancel(ctx))

@@ -128,17 +128,17 @@ func (a *Agent) replicaStatus(survey bool) *replica.Status {
 		return nil
 	}
 	if !survey {
-		return open.Replicas.RecentStatus()
+		return a.streams.recentReplicas(open)
 	}
-	status, err := open.Replicas.Status()
-	if err != nil {
+	status, complete, _ := a.streams.surveyReplicas(open)
+	if !complete {
 		return nil
 	}
 	return &status
 }
 
 // hasLocalStreams reports whether this server's disk has the only copy of the streams.
-func (a *Agent) hasLocalStreams() bool { return a.streams != nil && a.streams.router == nil }
+func (a *Agent) hasLocalStreams() bool { return a.streams != nil && a.streams.isLocal() }
 
 // clusterHealth must be called on a server that leads. survey is as in replicaStatus.
 func (a *Agent) clusterHealth(survey bool) (h health.Cluster) {
@@ -161,6 +161,7 @@ func (a *Agent) clusterHealth(survey bool) (h health.Cluster) {
 		h.Tolerance = min(h.Tolerance, *h.ReplicaTolerance)
 	}
 	h.Nodes = slices.Concat(describeServers(servers, a.node.ID), a.troubledOutsiders(v))
+	a.streams.addBrokerHealth(&h)
 	slices.SortStableFunc(h.Nodes, func(x, y health.Node) int { return cmp.Compare(x.Name, y.Name) })
 	return h
 }

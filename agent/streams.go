@@ -9,11 +9,13 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -26,6 +28,7 @@ import (
 	"github.com/weirflow/weir/streamlog/export"
 	"github.com/weirflow/weir/streamlog/journal"
 	"github.com/weirflow/weir/streamlog/kafka"
+	"github.com/weirflow/weir/streamlog/peer"
 	"github.com/weirflow/weir/streamlog/replica"
 	"github.com/weirflow/weir/streamlog/schemaregistry"
 	"github.com/weirflow/weir/streamlog/service"
@@ -37,6 +40,7 @@ const (
 	localStreamsDir = "streams"
 	replicasDir     = "stream-replicas"
 	bucketCacheDir  = "stream-cache"
+	shardCachesDir  = "stream-shard-caches"
 )
 
 // streams is the agent's part in stream storage.
@@ -45,7 +49,7 @@ type streams struct {
 	config *config.Streams
 	meta   gossip.Streams
 
-	// A server has these. Unless the storage is local, it also has a router and a cache.
+	// A broker has these. With local storage it has no cache and, unless it has restored shards, no router.
 	kafkaPorts map[string]net.Listener // by the names of their listeners
 	kafka      kafka.Options
 	options    streamlog.Options
@@ -53,33 +57,52 @@ type streams struct {
 	router     *kafka.Router
 	cache      journal.Dir
 
-	// Each agent with replicated storage has these.
-	replicaListener net.Listener
-	disk            *replica.Disk
+	// disk is set with replicated storage, and port unless the storage is local.
+	disk *replica.Disk
+	port net.Listener
 
-	// open is set while this agent serves the streams. problem says why a leader does not.
+	// open is set while this agent serves the root. problem says why a leader does not.
 	open    atomic.Pointer[openStreams]
 	problem atomic.Pointer[string]
+	// controller is set while this server leads.
+	controller atomic.Pointer[brokerController]
+
+	// The remaining fields concern streams that are spread.
+	table    currentTable
+	leader   atomic.Pointer[leaderRoute]
+	toLeader *http.Transport
+	peers    streamlog.Peers
+	changed  chan struct{} // capacity 1; requests a report
+	// sharded is set for good once there is a shard besides the root. unheard means that the latest report has failed.
+	sharded, stopping, unheard atomic.Bool
+	mu                         struct {
+		sync.RWMutex
+		hosted map[streamlog.Shard]hostedShard
+		// closed has the counters of the shards that this agent has closed.
+		closed streamCounters
+	}
 }
 
+// openStreams is a shard with its services. Only that of the root serves the HTTP API's requests about all streams.
 type openStreams struct {
 	service.Service
 	*schemaregistry.Registry
 	server   *kafka.Server
 	exporter *export.Exporter
+	// epoch is as in shardStore.
+	epoch uint64
 }
 
-func (o *openStreams) close() error {
-	o.exporter.Close()
-	return o.Log.Close()
-}
+func (s *streams) isLocal() bool { return s.config.Storage == config.StorageLocal }
 
 func (a *Agent) openStreams() (err error) {
 	c := &a.o.Config
 	if c.Listen.Kafka == "" && c.Streams.Storage != config.StorageReplicated {
 		return nil
 	}
-	s := &streams{agent: a, config: &c.Streams}
+	s := &streams{agent: a, config: &c.Streams, changed: make(chan struct{}, 1)}
+	s.table.set(ownerTable{})
+	s.mu.hosted = map[streamlog.Shard]hostedShard{}
 	for dir, storage := range map[string]string{replicasDir: config.StorageReplicated, bucketCacheDir: config.StorageBucket} {
 		if _, err := os.Stat(a.dir(dir)); err == nil && c.Streams.Storage != storage {
 			return fmt.Errorf("streams.storage is %s, but this agent has used %s, so it would start without its streams; "+
@@ -88,40 +111,59 @@ func (a *Agent) openStreams() (err error) {
 	}
 	a.streams = s
 	if c.Streams.Storage == config.StorageReplicated {
-		err = s.openDisk()
+		if s.disk, err = replica.OpenDisk(vfs.Default, a.dir(replicasDir), string(a.node.ID)); err != nil {
+			return err
+		}
+		a.onClose(s.disk.Close)
 	}
-	if err != nil || !c.Server.Enabled {
+	if s.isLocal() {
+		err = s.findLocalShards()
+	} else {
+		err = s.openPort()
+	}
+	if err != nil || c.Listen.Kafka == "" {
 		return err
+	}
+	return s.openBroker()
+}
+
+func (s *streams) openBroker() error {
+	a := s.agent
+	if a.id != nil && !a.node.Server && !a.id.MayBeBroker() {
+		return fmt.Errorf("listen.kafka makes this worker a broker, which %s does not allow; create a certificate with weir tls cert --role broker", a.o.Config.TLS.Cert)
+	}
+	if !s.isLocal() || s.sharded.Load() {
+		s.connectPeers()
 	}
 	if err := errors.Join(s.listenKafka(), s.configureLog(), a.scrapes.own.Register(streamCollector{s})); err != nil {
 		return err
 	}
-	if s.router != nil {
+	if !s.isLocal() {
 		return s.prepareToLead()
 	}
-	open, err := s.openLog(context.Background(), s.options, nil)
+	open, err := s.openLog(context.Background(), shardStore{options: s.options})
 	if err == nil {
-		a.onClose(open.close)
+		a.onClose(func() error { return s.closeLog(open) })
 	}
 	return err
 }
 
-func (s *streams) openDisk() (err error) {
+func (s *streams) connectPeers() {
 	a := s.agent
-	if s.disk, err = replica.OpenDisk(vfs.Default, a.dir(replicasDir), string(a.node.ID)); err != nil {
-		return err
+	peers := peer.NewClient(peer.Options{Local: s.localLog, Locate: s.locate, Dial: a.dialer(certs.Server, certs.Broker)})
+	s.peers = peers
+	dial := a.dialer(certs.Server)
+	s.toLeader = &http.Transport{MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}
+	s.toLeader.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, firstByteTimeout) // The transport continues to dial after its request has ended.
+		defer cancel()
+		return dial(ctx, address)
 	}
-	a.onClose(s.disk.Close)
-	host, _, _ := net.SplitHostPort(a.o.Config.Listen.RPC)
-	if s.replicaListener, err = a.o.Host.At(net.JoinHostPort(host, strconv.Itoa(s.config.ReplicaPort))); err != nil {
-		return fmt.Errorf("streams.replica_port: %w", err)
-	}
-	a.closeListener(s.replicaListener)
-	s.meta.Replica = a.advertised(s.replicaListener)
-	if a.id != nil {
-		s.replicaListener = tls.NewListener(s.replicaListener, a.serverTLS(certs.Server))
-	}
-	return nil
+	a.onClose(func() error {
+		peers.Close()
+		s.toLeader.CloseIdleConnections()
+		return nil
+	})
 }
 
 func (s *streams) configureLog() (err error) {
@@ -129,6 +171,7 @@ func (s *streams) configureLog() (err error) {
 	s.options = streamlog.Options{
 		Dir: a.dir(localStreamsDir), Quota: int64(c.Quota), MinFree: int64(c.MinFree), LocalBytes: int64(c.LocalSize), BucketCache: int(c.BucketCache),
 		IndexMemory: int(c.IndexMemory), CheckLocation: a.checkExportLocation, Now: a.o.Host.Wall, Log: a.log,
+		Peers: s.peers, Owner: a.node.Name, Eligible: s.takesPartitions,
 	}
 	s.options.Defaults = c.Defaults
 	s.options.Limits = c.LogLimits()
@@ -143,7 +186,7 @@ func (s *streams) configureLog() (err error) {
 	return nil
 }
 
-// prepareToLead creates the directory of the leader's temporary files, and looks for local streams to import.
+// prepareToLead creates the directory of the root's temporary files, and looks for local streams to import.
 func (s *streams) prepareToLead() (err error) {
 	a := s.agent
 	s.meta.LeaderEpochs = true
@@ -161,46 +204,21 @@ func (s *streams) prepareToLead() (err error) {
 	if s.disk != nil {
 		s.cache.Path = filepath.Join(a.dir(replicasDir), "tmp")
 	}
-	return errors.Join(os.MkdirAll(s.cache.Path, 0o700), bucketstore.ClearCache(s.cache))
-}
-
-// openLog opens the log, and makes it available to the HTTP API and the metrics.
-func (s *streams) openLog(ctx context.Context, o streamlog.Options, replicas *replica.Store) (*openStreams, error) {
-	log, err := streamlog.Open(o)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.raiseEpoch(ctx, log); err != nil {
-		return nil, errors.Join(fmt.Errorf("raising the leader epoch: %w", err), log.Close())
-	}
-	registry, err := schemaregistry.Open(log)
-	if err != nil {
-		return nil, errors.Join(err, log.Close())
-	}
-	var server *kafka.Server
-	if s.router == nil {
-		server, err = kafka.NewServer(log, s.kafka)
-	} else {
-		server, err = s.router.NewServer(log)
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("listen.kafka: %w", err), log.Close())
-	}
-	exporter := export.Start(log, registry, s.agent.log)
-	open := &openStreams{server: server, exporter: exporter, Registry: registry, Service: service.Service{
-		Log: log, Coordinator: server, Partitions: s.kafka.Partitions, Storage: s.config.Storage, Leader: s.agent.node.Name, Replicas: replicas,
-		Misconfigured: s.misconfigured, ExportError: exporter.Failure,
-	}}
-	s.open.Store(open)
-	return open, nil
+	return errors.Join(os.MkdirAll(s.cache.Path, 0o700), bucketstore.ClearCache(s.cache), os.RemoveAll(a.dir(shardCachesDir)))
 }
 
 // serve starts the listeners, each of which sends its outcome. The replicas outlast the clients, because the next
 // leader needs them while this agent leaves.
 func (s *streams) serve(clients, peers context.Context, served chan<- error) {
 	a := s.agent
-	if s.disk != nil {
-		a.wg.Go(func() { served <- s.disk.Serve(peers, s.replicaListener, a.log) })
+	if s.port != nil {
+		a.wg.Go(func() { served <- s.servePort(peers) })
+	}
+	if s.router != nil && s.isLocal() {
+		a.wg.Go(func() { s.serveLog(peers, s.open.Load()) })
+		a.wg.Go(func() { s.hostShards(peers) })
+	} else if s.router != nil {
+		a.wg.Go(func() { s.runBroker(peers) })
 	}
 	var broker kafkaBroker = s.router
 	if open := s.open.Load(); s.router == nil && open != nil {
@@ -221,6 +239,22 @@ func (s *streams) forHTTP() (web.Streams, error) {
 		return open, nil
 	}
 	return nil, api.Errorf(api.CodeNoLeader, "the streams are unavailable: %s", *cmp.Or(s.problem.Load(), new("the leader is recovering them")))
+}
+
+// brokerForHTTP implements the field Broker of web.Options.
+func (s *streams) brokerForHTTP(relays bool) *service.Broker {
+	b := &service.Broker{Agent: string(s.agent.node.ID), Brokers: s.brokerInfos, Relays: relays}
+	b.Logs = func() (logs []*streamlog.Log) {
+		for _, open := range s.servedShards() {
+			logs = append(logs, open.Log)
+		}
+		return logs
+	}
+	b.Grants = func(user, action, name string) bool {
+		served := s.servedShards()
+		return len(served) > 0 && served[0].Allows(user, action, name)
+	}
+	return b
 }
 
 // dialer returns a function that connects to an agent with one of some roles.

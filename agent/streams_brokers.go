@@ -15,7 +15,7 @@ import (
 // brokerID derives an id from the name of an agent. The Java client uses the ids above 2^30 for its coordinators.
 func brokerID(name string) int32 { return int32(1 + crc32.ChecksumIEEE([]byte(name))%(1<<30-1)) }
 
-// brokers returns the advertised addresses of a listener on the live servers.
+// brokers returns the advertised addresses of a listener on the live brokers.
 func (a *Agent) brokers(listener string) map[int32]string {
 	all := map[int32]string{}
 	for _, m := range a.members() {
@@ -24,7 +24,7 @@ func (a *Agent) brokers(listener string) map[int32]string {
 			addresses, _ := url.ParseQuery(m.Streams.Listeners) // An unreadable address is absent.
 			address = addresses.Get(listener)
 		}
-		if m.Status == gossip.Alive && address != "" {
+		if m.Status == gossip.Alive && address != "" && (m.Node.Server || m.Streams.Storage == a.streams.meta.Storage) {
 			all[brokerID(m.Node.Name)] = address
 		}
 	}
@@ -35,19 +35,21 @@ func (a *Agent) brokers(listener string) map[int32]string {
 func (s *streams) kafkaReplicas() []kafka.Replica {
 	a := s.agent
 	var status replica.Status
-	if open := s.open.Load(); open != nil && open.Replicas != nil {
-		status = *cmp.Or(open.Replicas.RecentStatus(), &status)
+	if root := s.open.Load(); root != nil {
+		status = *cmp.Or(s.recentReplicas(root), &status)
+	} else if served := s.servedShards(); len(served) > 0 {
+		status = *cmp.Or(served[0].recentReplicas(), &status)
 	}
 	status.Nodes = slices.Clone(status.Nodes)
-	if status.Nodes == nil { // The first survey is due within a second. With a bucket, each live server can read everything.
-		for _, server := range a.raft.Servers() {
-			m, ok := a.member(server.ID)
-			n := replica.Node{ID: server.ID, Name: cmp.Or(m.Node.Name, server.ID), Down: !ok || m.Status != gossip.Alive}
-			status.Nodes = append(status.Nodes, replica.NodeStatus{Node: n})
+	if len(status.Nodes) < replica.Factor { // The first survey is due within a second. With a bucket, each live broker can read everything.
+		for _, n := range s.standIns() {
+			if !slices.ContainsFunc(status.Nodes, func(other replica.NodeStatus) bool { return other.ID == n.ID }) {
+				status.Nodes = append(status.Nodes, replica.NodeStatus{Node: n})
+			}
 		}
 	}
 	for i, n := range status.Nodes {
-		if n.Name != n.ID {
+		if n.Name != n.ID || a.raft == nil {
 			continue
 		}
 		if known := a.raft.Registry().View().Node(api.NodeID(n.ID)); known != nil { // Gossip does not know it.
@@ -55,6 +57,21 @@ func (s *streams) kafkaReplicas() []kafka.Replica {
 		}
 	}
 	return summariseReplicas(a.node.Name, status)
+}
+
+// standIns returns the brokers that could take over from this one.
+func (s *streams) standIns() (nodes []replica.Node) {
+	for _, b := range s.table.Load().Brokers {
+		nodes = append(nodes, replica.Node{ID: b.Agent, Name: b.Name, Down: b.Down})
+	}
+	if nodes != nil || s.agent.raft == nil {
+		return nodes
+	}
+	for _, server := range s.agent.raft.Servers() {
+		m, ok := s.agent.member(server.ID)
+		nodes = append(nodes, replica.Node{ID: server.ID, Name: cmp.Or(m.Node.Name, server.ID), Down: !ok || m.Status != gossip.Alive})
+	}
+	return nodes
 }
 
 // summariseReplicas describes the replicas of all fragments as those of one partition. It lists the leader, as clients expect,

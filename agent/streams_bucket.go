@@ -75,7 +75,10 @@ type journalBucket struct {
 	prefix string
 }
 
-func (b streamBucket) journal() journalBucket {
+func (b streamBucket) journal(n streamlog.Shard) journalBucket {
+	if n != streamlog.Root {
+		return journalBucket{b.bucket, path.Join(b.dir, "shards", fmt.Sprint(n), "journal") + "/"}
+	}
 	return journalBucket{b.bucket, path.Join(b.dir, "journal") + "/"}
 }
 

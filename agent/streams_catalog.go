@@ -11,7 +11,7 @@ import (
 	"github.com/weirflow/weir/streamlog/replica"
 )
 
-// streamCatalog is the [replica.Catalog] in Raft.
+// streamCatalog is the root's [replica.Catalog] in Raft.
 type streamCatalog struct{ raft *raft.Node }
 
 // Claim implements replica.Catalog.
@@ -31,16 +31,20 @@ func (c streamCatalog) Claim(ctx context.Context) (replica.Contents, error) {
 
 // Commit implements replica.Catalog.
 func (c streamCatalog) Commit(ctx context.Context, change replica.Change) error {
+	_, err := c.raft.Apply(ctx, catalogCommand(change), "")
+	return err
+}
+
+func catalogCommand(change replica.Change) *registry.ChangeStreams {
 	list := func(records map[uint64][]byte) (all []registry.Fragment) {
 		for id, record := range records {
 			all = append(all, registry.Fragment{ID: id, Record: record})
 		}
 		return all
 	}
-	_, err := c.raft.Apply(ctx, &registry.ChangeStreams{
+	return &registry.ChangeStreams{
 		Epoch: change.Epoch, Last: change.Last, Add: list(change.Add), Replace: list(change.Replace), Delete: change.Delete,
-	}, "")
-	return err
+	}
 }
 
 // Confirm implements replica.Catalog.

@@ -6,11 +6,14 @@ import (
 	"github.com/weirflow/weir/streamlog"
 )
 
-// raiseEpoch gives a new leader of shared storage its leader epoch.
+// raiseEpoch gives the new owner of a shard its leader epoch.
 //
 // The epoch stays 0 until every server supports it: clients that have seen a higher one would ignore a server of an
 // older release, which always reports 0.
-func (s *streams) raiseEpoch(ctx context.Context, log *streamlog.Log) error {
+func (s *streams) raiseEpoch(ctx context.Context, log *streamlog.Log, claimed uint64) error {
+	if log.Shard() != streamlog.Root || s.isLocal() && log.Spread() {
+		return log.RaiseEpoch(ctx, int32(claimed))
+	}
 	if !log.Redundant() {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/cluster/certs"
 	"github.com/weirflow/weir/streamlog/kafka"
@@ -26,22 +25,33 @@ func (s *streams) listenKafka() error {
 	if err := s.openKafkaPorts(); err != nil {
 		return err
 	}
-	if c.Storage != config.StorageLocal {
-		s.kafka.BrokerID = brokerID(a.node.Name)
+	if !s.isLocal() {
 		s.kafka.Replicas = s.kafkaReplicas
-		s.router = kafka.NewRouter(s.kafka, a.leadingBroker, a.dialerWith(forRelay(a.clientTLS(certs.Server))))
+	}
+	if s.peers != nil {
+		s.kafka.BrokerID = brokerID(a.node.Name)
+		s.kafka.Cluster = kafka.Cluster{Spread: s.sharded.Load, BrokerOf: brokerID, HomeOf: s.homeOf, Peers: s.peers}
+		s.router = kafka.NewRouter(s.kafka, s.relayTarget, a.dialerWith(forRelay(a.clientTLS(certs.Server))))
 	}
 	return nil
 }
 
-// leadingBroker returns the Kafka address of the leader, or "" if that is this server or is unknown.
-func (a *Agent) leadingBroker() string {
-	id, _ := a.raft.Leader()
-	if id == string(a.node.ID) {
+// relayTarget returns the Kafka address of another agent if that is known to serve all partitions, and otherwise "".
+func (s *streams) relayTarget() string {
+	a := s.agent
+	if s.sharded.Load() {
 		return ""
 	}
-	m, _ := a.member(id)
-	return m.Streams.Kafka
+	leader := a.leaderMember()
+	mayHaveShards := leader.Streams.PeerPort != 0 && s.table.Load().Version == ""
+	if a.raft != nil {
+		_, shards := a.raft.Registry().Spread()
+		mayHaveShards = shards > 0
+	}
+	if mayHaveShards || leader.Node.ID == a.node.ID {
+		return ""
+	}
+	return leader.Streams.Kafka
 }
 
 // kafkaUsers implements [kafka.Users].

@@ -78,7 +78,7 @@ func (s *streams) directAddress(c config.KafkaListener) string {
 	return c.Advertise
 }
 
-// kafkaTLS returns nil if the agent has no TLS. On the main port, a server that relays a client gets the rules and the
+// kafkaTLS returns nil if the agent has no TLS. On the main port, a broker that relays a client gets the rules and the
 // certificate of the cluster, whatever those for clients are.
 func (s *streams) kafkaTLS(c config.KafkaListener, external *certs.External) *tls.Config {
 	security := s.agent.serverTLS(certs.Client, certs.Server, certs.Agent)
@@ -93,7 +93,7 @@ func (s *streams) kafkaTLS(c config.KafkaListener, external *certs.External) *tl
 		security.ClientAuth = tls.NoClientCert
 		security.VerifyConnection = nil
 	}
-	relay := forRelay(s.agent.serverTLS(certs.Server))
+	relay := forRelay(s.agent.serverTLS(certs.Server, certs.Broker))
 	security.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if c.Name == "" && slices.Contains(hello.SupportedProtos, kafka.RelayProtocol) {
 			return relay, nil

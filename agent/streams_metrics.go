@@ -1,7 +1,11 @@
 package agent
 
 import (
+	"context"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -10,7 +14,7 @@ import (
 )
 
 var (
-	streamsServing         = agentDesc("streams_serving", "1 while this server serves the streams; otherwise 0. Only that server reports the other metrics of the streams.")
+	streamsServing         = agentDesc("streams_serving", "1 while this server serves the streams; otherwise 0. That server is the leader, and reports the other metrics of the streams for all brokers.")
 	streamsUnderReplicated = agentDesc("streams_under_replicated_fragments", "Fragments of stream files with fewer than three complete and reachable replicas.")
 	streamsDisk            = agentDesc("streams_disk_bytes", "Size of the files of stream storage on the disk.")
 	streamsBucket          = agentDesc("streams_bucket_bytes", "Size of the files of stream storage in the bucket.")
@@ -47,6 +51,9 @@ func (streamCollector) Describe(to chan<- *prometheus.Desc) {
 		storageObjects, storageBytes, storageWritten} {
 		to <- d
 	}
+	for _, d := range brokerDescs {
+		to <- d
+	}
 }
 
 // Collect reads the metrics.
@@ -57,77 +64,110 @@ func (c streamCollector) Collect(to chan<- prometheus.Metric) {
 	counter := func(d *prometheus.Desc, v float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v, labels...)
 	}
-	failing := func(err error) int64 {
-		if err != nil {
-			return 1
-		}
-		return 0
-	}
 	open := c.open.Load()
 	if open == nil {
 		gauge(streamsServing, 0)
+		if c.sharded.Load() {
+			collectTables(to, c.router.Tables())
+		}
 		return
 	}
 	stats := open.Log.Stats()
-	connections := open.server.Connections()
-	if c.router != nil {
-		connections = c.router.Connections()
-	}
+	counters, gauges, connections := c.totals(open, stats)
 	gauge(streamsServing, 1)
 	collectTables(to, open.server.Tables())
-	limits := open.Log.StorageLimits()
-	if open.Replicas != nil {
-		if status := open.Replicas.RecentStatus(); status != nil {
-			gauge(streamsUnderReplicated, int64(status.UnderReplicated))
-			limits["fragments"] = float64(status.Fragments) / replica.MaxFragments
-		}
+	if status := c.recentReplicas(open); status != nil {
+		gauge(streamsUnderReplicated, int64(status.UnderReplicated))
+		gauges.Limits["fragments"] = float64(status.Fragments) / replica.MaxFragments
 	}
-	for name, used := range limits {
+	for name, used := range gauges.Limits {
 		to <- prometheus.MustNewConstMetric(streamsStorageLimit, prometheus.GaugeValue, used, name)
 	}
-	gauge(streamsDisk, stats.DiskBytes)
+	gauge(streamsDisk, gauges.DiskBytes)
 	gauge(storageObjects, int64(stats.Blobs))
 	gauge(storageBytes, stats.BlobBytes)
 	counter(storageWritten, float64(stats.BlobWrittenBytes))
-	gauge(streamsBucket, stats.BucketBytes)
-	gauge(streamsOffloadFails, failing(stats.BucketFailure))
-	gauge(streamsCompactionFails, failing(stats.CompactionFailure))
+	gauge(streamsBucket, gauges.BucketBytes)
+	gauge(streamsOffloadFails, oneIf(gauges.OffloadFails))
+	gauge(streamsCompactionFails, oneIf(gauges.CompactionFails))
 	gauge(streamsOpenTxns, int64(stats.OpenTxns))
-	counter(streamsUndeliverable, float64(open.server.Exhausted()))
-	gauge(streamsRejecting, failing(stats.Rejecting))
-	gauge(streamsCorrupt, int64(stats.CorruptFiles))
+	counter(streamsUndeliverable, float64(counters.Undeliverable))
+	gauge(streamsRejecting, oneIf(gauges.Rejecting))
+	gauge(streamsCorrupt, gauges.CorruptFiles)
 	gauge(streamsConnections, connections)
-	counter(streamsCommits, float64(stats.Commits))
-	counter(streamsCommitTime, stats.CommitTime.Seconds())
-	counter(streamsWritten, float64(stats.WrittenBytes), "commit")
-	counter(streamsWritten, float64(stats.RewrittenBytes), "rewrite")
+	counter(streamsCommits, float64(counters.Commits))
+	counter(streamsCommitTime, counters.CommitTime.Seconds())
+	counter(streamsWritten, float64(counters.WrittenBytes), "commit")
+	counter(streamsWritten, float64(counters.RewrittenBytes), "rewrite")
+	c.collectBrokers(to, open.Log)
+	described := describePartitions(open.Log)
 	for _, st := range open.Log.Streams() {
+		if len(described[st.Name]) == 0 {
+			continue
+		}
 		var records, bytes int64
-		for i := range st.Partitions {
-			p := streamlog.Partition{Stream: st.Name, Index: i}
-			offsets, _ := open.Log.Range(p) // empty if the stream has just been deleted
-			records, bytes = records+offsets.End, bytes+open.Log.Size(p)
+		for _, p := range described[st.Name] {
+			records += p.End
+			bytes += p.Bytes
 		}
 		counter(streamRecords, float64(records), st.Name)
 		gauge(streamBytes, bytes, st.Name)
 		gauge(streamHoldOverdue, open.Log.OverdueRecords(st), st.Name)
 		if st.Config[streamlog.IcebergLocation] != "" {
 			gauge(streamExportLag, open.Log.ExportLag(st), st.Name)
-			gauge(streamExportFails, failing(open.exporter.Failure(st)), st.Name)
+			gauge(streamExportFails, oneIf(open.exporter.Failure(st) != nil), st.Name)
 		}
 	}
-	lags := map[[2]string]int64{}
-	for _, group := range open.server.Groups() {
-		label := strings.ToValidUTF8(group, "\uFFFD") // as Prometheus requires
-		for p, progress := range open.server.ShareProgress(group) {
-			lags[[2]string{p.Stream, label}] += progress.Lag
-		}
-		for p, committed := range open.Log.Offsets(group) {
-			offsets, _ := open.Log.Range(p)
-			lags[[2]string{p.Stream, label}] += offsets.Lag(committed.Offset)
-		}
-	}
-	for labels, lag := range lags {
+	for labels, lag := range open.groupLags(described) {
 		gauge(streamLag, lag, labels[:]...)
 	}
+}
+
+func oneIf(condition bool) int64 {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
+// describeTimeout keeps a scrape from failing as a whole while a broker does not answer.
+const describeTimeout = 2 * time.Second
+
+// describePartitions omits a stream of which a partition has no leader, because its sums would be too low.
+func describePartitions(root *streamlog.Log) map[string][]streamlog.PartitionStatus {
+	ctx, cancel := context.WithTimeout(context.Background(), describeTimeout)
+	defer cancel()
+	var all []streamlog.Partition
+	for _, st := range root.Streams() {
+		for i := range st.Partitions {
+			all = append(all, streamlog.Partition{Stream: st.Name, Index: i})
+		}
+	}
+	described := map[string][]streamlog.PartitionStatus{}
+	for i, status := range root.Describe(ctx, all) {
+		described[all[i].Stream] = append(described[all[i].Stream], status)
+	}
+	maps.DeleteFunc(described, func(_ string, partitions []streamlog.PartitionStatus) bool {
+		return slices.ContainsFunc(partitions, func(p streamlog.PartitionStatus) bool { return p.Err != nil })
+	})
+	return described
+}
+
+// groupLags returns the lags by stream and group.
+func (o *openStreams) groupLags(described map[string][]streamlog.PartitionStatus) map[[2]string]int64 {
+	lags := map[[2]string]int64{}
+	for _, group := range o.server.Groups() {
+		label := strings.ToValidUTF8(group, "\uFFFD") // as Prometheus requires
+		for p, progress := range o.server.ShareProgress(group) {
+			if described[p.Stream] != nil {
+				lags[[2]string{p.Stream, label}] += progress.Lag
+			}
+		}
+		for p, committed := range o.Log.Offsets(group) {
+			if partitions := described[p.Stream]; int(p.Index) < len(partitions) {
+				lags[[2]string{p.Stream, label}] += partitions[p.Index].Lag(committed.Offset)
+			}
+		}
+	}
+	return lags
 }

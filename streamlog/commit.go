@@ -184,7 +184,7 @@ func (l *Log) commitPending(ctx context.Context, spare journal.Entry) (journal.E
 		})
 	}
 	g.commit.finish(err)
-	if err == nil && full {
+	if err == nil && full && (g.seal || !l.postponesRoll(ctx, extentSize)) {
 		err = l.roll(ctx)
 	}
 	if err == nil && (written > 0 || full) {

@@ -2,6 +2,7 @@ package streamlog
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"time"
@@ -99,6 +100,8 @@ type Options struct {
 	ExtentSize int64
 	// ExtentEntries is the number of entries at which an extent is sealed. Default: no limit.
 	ExtentEntries int
+	// MayRoll reports whether the store can create a file without waiting. Only the writer calls it. Default: true.
+	MayRoll func(context.Context) bool
 	// CommitInterval is the minimum time between the starts of two commits, unless the first was large. Default: 0.
 	CommitInterval time.Duration
 	// IndexMemory is the memory in bytes for the spans of recent files, and for caching and maintaining the packs that

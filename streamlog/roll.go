@@ -51,6 +51,16 @@ func (l *Log) roll(ctx context.Context) error {
 	return nil
 }
 
+// postponesRoll lets a full extent grow to twice its limits while the store could not create the next one.
+func (l *Log) postponesRoll(ctx context.Context, extentSize int64) bool {
+	if l.o.MayRoll == nil || l.extent.Size()-l.extent.snapshotSize >= 2*extentSize {
+		return false
+	}
+	var batches int
+	l.inspect(func(s *state) { batches = s.activeBatches })
+	return batches < 2*maxExtentBatches && !l.o.MayRoll(ctx)
+}
+
 // sealEntry returns the entry that seals a file at a position, and the spans as it lists them.
 func sealEntry(position int64, spans []span) (*journal.Entry, []spanInfo) {
 	entry := new(journal.Entry)

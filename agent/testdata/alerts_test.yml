@@ -585,3 +585,43 @@ tests:
             exp_annotations:
               summary: The object public.sales keeps dropping late rows
               description: Increase the watermark delay of the source.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_streams_unavailable_shards{instance="s1"}', values: '0 1x40'}
+    alert_rule_test:
+      - {alertname: WeirStreamPartitionsOffline, eval_time: 1m, exp_alerts: []}
+      - alertname: WeirStreamPartitionsOffline
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Some partitions have no broker
+              description: weir node status gives the reason.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_streams_broker_queued_orders{broker="b1"}', values: '0 2000x40'}
+    alert_rule_test:
+      - {alertname: WeirStreamBrokerBehind, eval_time: 5m, exp_alerts: []}
+      - alertname: WeirStreamBrokerBehind
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {broker: b1, severity: warning}
+            exp_annotations:
+              summary: The broker b1 is behind the leader
+              description: Check its disk and network, or drain it.
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_streams_broker_load_bytes_per_second{broker="b1",direction="in"}', values: '0 90000000x40'}
+      - {series: 'weir_streams_broker_load_bytes_per_second{broker="b2",direction="in"}', values: '0x41'}
+    alert_rule_test:
+      - {alertname: WeirStreamBrokersUnbalanced, eval_time: 30m, exp_alerts: []}
+      - alertname: WeirStreamBrokersUnbalanced
+        eval_time: 32m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: One broker has much more load than the others
+              description: weir stream describe shows whether one partition causes it.

@@ -206,6 +206,30 @@ groups:
           summary: No server is serving the streams
           description: weir stream status gives the reason.
 
+      - alert: WeirStreamPartitionsOffline
+        expr: max(weir_streams_unavailable_shards) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Some partitions have no broker
+          description: weir node status gives the reason.
+
+      - alert: WeirStreamBrokerBehind
+        expr: max by (broker) (weir_streams_broker_queued_orders) > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The broker {{ $labels.broker }} is behind the leader
+          description: Check its disk and network, or drain it.
+
+      - alert: WeirStreamBrokersUnbalanced
+        expr: max(sum by (broker) (weir_streams_broker_load_bytes_per_second)) > 1e7 + 1.5 * avg(sum by (broker) (weir_streams_broker_load_bytes_per_second))
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: One broker has much more load than the others
+          description: weir stream describe shows whether one partition causes it.
+
       - alert: WeirStreamsUnderReplicated
         expr: max(weir_streams_under_replicated_fragments) > 0
         for: 15m

@@ -37,11 +37,10 @@ const (
 	locateInterval = 250 * time.Millisecond
 )
 
-// Serve executes requests until ctx ends. The listener must authenticate them. The function local returns nil for a shard
-// that is not open in this process.
-func Serve(ctx context.Context, l net.Listener, local func(streamlog.Shard) *streamlog.Log) error {
+// Serve passes requests to a handler, such as [Handler], until ctx ends. The listener must authenticate them.
+func Serve(ctx context.Context, l net.Listener, handler http.Handler) error {
 	server := &http.Server{
-		Handler: Handler(local), ReadHeaderTimeout: transferTimeout, IdleTimeout: 2 * idleTimeout, MaxHeaderBytes: 4 << 10,
+		Handler: handler, ReadHeaderTimeout: transferTimeout, IdleTimeout: 2 * idleTimeout, MaxHeaderBytes: 4 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
@@ -51,7 +50,7 @@ func Serve(ctx context.Context, l net.Listener, local func(streamlog.Shard) *str
 	return nil
 }
 
-// Handler is the handler of [Serve].
+// Handler executes the requests of shards. The function local returns nil for a shard that is not open in this process.
 func Handler(local func(streamlog.Shard) *streamlog.Log) http.Handler {
 	orders := semaphore.NewWeighted(requestMemory)
 	others := semaphore.NewWeighted(requestMemory)

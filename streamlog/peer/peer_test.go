@@ -22,7 +22,7 @@ func TestCallsOverTheNetwork(t *testing.T) {
 	}
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
-	serving.Go(func() { _ = Serve(t.Context(), listener, cluster.Log) })
+	serving.Go(func() { _ = Serve(t.Context(), listener, Handler(cluster.Log)) })
 	var owner atomic.Pointer[string]
 	owner.Store(new(listener.Addr().String()))
 	client := NewClient(Options{

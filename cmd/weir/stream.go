@@ -35,7 +35,7 @@ API, with the same context and token as the other commands.`,
 	cmd.AddCommand(newStreamCreateCmd(), newStreamListCmd(), newStreamDescribeCmd(), newStreamAlterCmd(), newStreamTruncateCmd(),
 		newStreamDeleteCmd(), newStreamProduceCmd(), newStreamConsumeCmd(), newStreamGroupsCmd(), newStreamResetGroupCmd(),
 		newStreamDeleteGroupCmd(), newStreamBackupCmd(), newStreamRestoreCmd(), newStreamStatusCmd(), newStreamCredentialsCmd(),
-		newStreamMirrorCmd())
+		newStreamMirrorCmd(), newStreamReassignCmd(), newStreamSpreadCmd())
 	return cmd
 }
 
@@ -79,7 +79,8 @@ func printStreams(t *tabwriter.Writer, all ...streams.Info) {
 		for _, name := range slices.Sorted(maps.Keys(s.Defaults)) {
 			settings = append(settings, name+"="+s.Defaults[name]+"(default)")
 		}
-		fmt.Fprintf(t, "%s\t%d\t%d\t%s\t%s\n", s.Name, s.Partitions, s.Records, size.Format(s.Bytes), dash(strings.Join(settings, ",")))
+		fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%s\n", s.Name, s.Partitions, withOffline(s.Records, s.OfflinePartitions), size.Format(s.Bytes),
+			dash(strings.Join(settings, ",")))
 	}
 }
 
@@ -109,7 +110,7 @@ func newStreamCreateCmd() *cobra.Command {
 		}
 		info, err := cl.CreateStream(ctx, name, spec)
 		if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeConflict && *lenient {
-			return cl.Stream(ctx, name)
+			return cl.PartialStream(ctx, name)
 		}
 		return info, err
 	})
@@ -175,9 +176,12 @@ func newStreamDeleteCmd() *cobra.Command {
 	c := addClusterFlags(cmd).formats(cmd)
 	confirmed := cmd.Flags().Bool("yes", false, confirmHelp)
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
-		info, err := cl.Stream(ctx, args[0])
+		info, err := cl.PartialStream(ctx, args[0])
 		if err != nil {
 			return err
+		}
+		if info.OfflinePartitions > 0 && !*confirmed {
+			return fmt.Errorf("this would permanently delete the records of stream %q, whose number is unknown while a partition is offline; add --yes to do it", info.Name)
 		}
 		if err := confirmDeletion(*confirmed, info.Name, info.Records); err != nil {
 			return err
@@ -208,20 +212,19 @@ func newStreamListCmd() *cobra.Command {
 }
 
 func newStreamDescribeCmd() *cobra.Command {
-	cmd := &cobra.Command{Use: "describe STREAM", Short: "Show a stream, the offsets of its partitions and the jobs that write to it", Args: streamArgs(0),
+	cmd := &cobra.Command{Use: "describe STREAM", Short: "Show a stream, the offsets, leaders and load of its partitions, and the jobs that write to it", Args: streamArgs(0),
 		Example: "  weir stream describe orders"}
 	c := addClusterFlags(cmd).formats(cmd)
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, args []string) error {
-		info, err := cl.Stream(ctx, args[0])
+		info, err := cl.PartialStream(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return c.show(cmd.OutOrStdout(), info, func(t *tabwriter.Writer, _ bool) {
+		return c.show(cmd.OutOrStdout(), info, func(t *tabwriter.Writer, wide bool) {
 			printStreams(t, info)
-			fmt.Fprintln(t, "\nPARTITION\tSTART OFFSET\tEND OFFSET\tSIZE")
-			for _, r := range info.Ranges {
-				fmt.Fprintf(t, "%d\t%d\t%d\t%s\n", r.Partition, r.Start, r.End, size.Format(r.Bytes))
-			}
+			fmt.Fprintln(t)
+			printPartitions(t, info.Ranges)
+			printMoves(t, info.Moves, wide)
 			if e := info.Export; e != nil {
 				fmt.Fprintf(t, "\nEXPORT LAG\tEXPORT ERROR\n%d\t%s\n", e.Lag, dash(display.Line(e.Error)))
 			}

@@ -17,7 +17,8 @@ import (
 func printGroups(t io.Writer, all ...streams.Group) {
 	fmt.Fprintln(t, "GROUP\tSTATE\tMEMBERS\tLAG\tSTREAMS")
 	for _, g := range all {
-		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%s\n", readable(&g.Name, nil), g.State, g.Members, g.Lag, dash(strings.Join(g.Streams, ",")))
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\n", readable(&g.Name, nil), g.State, g.Members, withOffline(g.Lag, g.OfflinePartitions),
+			dash(strings.Join(g.Streams, ",")))
 	}
 }
 
@@ -31,7 +32,12 @@ func (c *cluster) showGroup(w io.Writer, g streams.Group) error {
 				committed = strconv.FormatInt(p.Committed, 10)
 				lag = strconv.FormatInt(p.Lag, 10)
 			}
-			fmt.Fprintf(t, "%s\t%d\t%s\t%d\t%s\t%s\n", p.Stream, p.Partition, committed, p.End, lag, dash(readable(&p.Client, nil)))
+			end := strconv.FormatInt(p.End, 10)
+			if p.Error != "" {
+				end = "offline"
+				lag = "-"
+			}
+			fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%s\t%s\n", p.Stream, p.Partition, committed, end, lag, dash(readable(&p.Client, nil)))
 		}
 	})
 }

@@ -42,7 +42,7 @@ func (f *positionFlags) resolve(ctx context.Context, cl *client.Client, name str
 	if f.text == "" {
 		return info, at, misuse("name a position with --%s", f.flag)
 	}
-	if info, err = cl.Stream(ctx, name); err != nil {
+	if info, err = cl.PartialStream(ctx, name); err != nil {
 		return info, at, err
 	}
 	if err := checkPartition(f.partition, info); err != nil {
@@ -51,6 +51,11 @@ func (f *positionFlags) resolve(ctx context.Context, cl *client.Client, name str
 	ranges := info.Ranges
 	if f.partition >= 0 {
 		ranges = ranges[f.partition:][:1]
+	}
+	for _, r := range ranges {
+		if r.Error != "" {
+			return info, at, fmt.Errorf("partition %d of stream %q is offline: %s; try again, or choose another with --partition", r.Partition, name, r.Error)
+		}
 	}
 	offsetIn, err := f.parse(ctx, cl, info, ranges)
 	if err != nil {

@@ -57,7 +57,7 @@ timestamp_ms and partition. That form can also hold binary data and null values.
 			return err
 		}
 		defer in.Close()
-		info, err := cl.Stream(ctx, args[0])
+		info, err := cl.PartialStream(ctx, args[0])
 		if err != nil {
 			return err
 		}

@@ -20,23 +20,34 @@ import (
 
 func newStreamStatusCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show the leader of the streams and the state of their replicas", Args: atMost(0),
+		Use: "status", Short: "Show the brokers with their load, the moves, and the state of the replicas", Args: atMost(0),
 		Long: `Status shows where the streams are stored. Before you stop an agent that has replicas, check that no fragment is
 under-replicated. Before you remove one, drain it and wait until it has no replicas.`,
 		Example: "  weir stream status\n  until weir stream status --check; do sleep 5; done",
 	}
 	c := addClusterFlags(cmd).formats(cmd)
-	check := cmd.Flags().Bool("check", false, "exit with 1 if records are being rejected, a server is misconfigured, a fragment is under-replicated, or a drained agent has replicas")
+	check := cmd.Flags().Bool("check", false, "exit with 1 if records are being rejected, a partition is offline, a server is misconfigured, "+
+		"a fragment is under-replicated, or a drained agent has replicas or partitions")
 	cmd.RunE = c.with(func(ctx context.Context, cl *client.Client, cmd *cobra.Command, _ []string) error {
 		s, err := cl.StreamStatus(ctx)
 		if err == nil {
-			err = c.show(cmd.OutOrStdout(), s, func(t *tabwriter.Writer, _ bool) { printStreamStatus(t, s) })
+			err = c.show(cmd.OutOrStdout(), s, func(t *tabwriter.Writer, wide bool) {
+				printStreamStatus(t, s)
+				printBrokers(t, s.Brokers)
+				printMoves(t, s.Moves, wide)
+			})
 		}
 		switch {
 		case err != nil || !*check:
 			return err
 		case s.Problem != "":
 			return errors.New(s.Problem)
+		case s.OfflinePartitions > 0:
+			return errors.New("some partitions are offline; wait for another broker to recover them, or start their broker")
+		case slices.ContainsFunc(s.Brokers, func(b streams.Broker) bool { return b.Problem != "" && len(b.Shards) > 0 }):
+			return errors.New("a broker does not serve its shards, whose replicas are therefore unknown; wait for their recovery")
+		case slices.ContainsFunc(s.Brokers, func(b streams.Broker) bool { return b.Draining && b.Partitions > 0 }):
+			return errors.New("a drained broker still leads partitions; handing them over needs another healthy agent with listen.kafka")
 		case len(s.Misconfigured) > 0:
 			return errors.New("some servers would not find the streams as leaders; give them the current leader's streams.storage and streams.bucket")
 		case s.UnderReplicated > 0:
@@ -70,6 +81,9 @@ func printStreamStatus(t *tabwriter.Writer, s streams.Status) {
 	fmt.Fprintf(t, "Storage\t%s\nLeader\t%s\nWrites\t%s\n", s.Storage, s.Leader, display.Line(cmp.Or(s.Problem, "accepted")))
 	if len(s.Misconfigured) > 0 {
 		fmt.Fprintf(t, "Misconfigured\t%s\n", strings.Join(s.Misconfigured, ", "))
+	}
+	if s.Spread {
+		fmt.Fprintf(t, "Offline partitions\t%d\nRelayed for jobs\t%s\n", s.OfflinePartitions, size.Format(s.RelayedBytes))
 	}
 	if len(s.Nodes) == 0 {
 		return

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weirflow/weir/streamlog/batch"
@@ -73,6 +74,7 @@ func (m *moveModel) run() {
 	m.producer = m.at(Root).initProducer()
 	for range 150 {
 		time.Sleep(time.Second)
+		synctest.Wait()
 		m.step(m.partitions[m.random.IntN(2)], m.anyShard())
 	}
 	m.maintain()

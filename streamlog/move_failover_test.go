@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/weirflow/weir/streamlog/batch"
 )
@@ -66,4 +67,44 @@ func failDuringMove(c movingRig, step int32, failed Shard) {
 	}
 	c.Settle()
 	c.Log(1).inspect(func(s *state) { c.at(1).prints(len(s.byName["s"].partitions[0].Producers), "0") })
+}
+
+func TestNoWriteFollowsQueuedRelease(t *testing.T) {
+	slowShard := func(o *Options) { o.CommitInterval = time.Duration(o.Shard%2) * 100 * time.Millisecond }
+	withMovingRig(t, slowShard, func(c movingRig) {
+		p := c.at(Root).create("s", 1, nil)
+		c.move(p, 1)
+		c.at(1).write(p, "a")
+		c.must(c.Root().Move(c.t.Context(), map[Partition]Shard{p: 2}))
+		synctest.Wait()
+		c.must(c.Log(1).LocalStatus(p).Err) // The release is waiting for the next commit.
+		_, err := c.at(1).store(p, build(batch.NoProducer, "b"))
+		c.at(1).fails(err, ErrNotLeader)
+	})
+}
+
+// Shard 1 has uncommitted output for a partition that leaves, loses a key, and returns.
+func TestCompactionOfEarlierTenureIsDiscarded(t *testing.T) {
+	withMovingRig(t, nil, func(c movingRig) {
+		p := c.at(Root).create("s", 2, eager())
+		next := Partition{"s", 1}
+		c.move(next, 2)
+		for _, name := range []Partition{p, next} {
+			c.leader(name).put(name, "k=1", "k=2")
+			c.move(name, 1)
+		}
+		c.Intercept(func(from, to Shard, _ string) error {
+			if from == 1 && to == 2 {
+				c.Intercept(nil)
+				c.move(p, 2)
+				c.at(2).put(p, "k=", "other=1")
+				c.at(2).compactFully()
+				c.move(p, 1)
+			}
+			return nil
+		})
+		c.must(c.Log(1).Compact(c.t.Context()))
+		c.Restart(1)
+		c.at(1).expectCommitted(p, "3:other=1")
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/tenant"
 )
 
 // movingRig has three shards without periodic maintenance.
@@ -287,6 +288,45 @@ func TestReadsWhileShardIsDown(t *testing.T) {
 		reader.Local = true
 		_, err = reader.Measure(p, 0, 1)
 		c.at(Root).fails(err, ErrNotLeader)
+	})
+}
+
+func TestLostFileInClosedRangeIsNeverSkipped(t *testing.T) {
+	withMovingRig(t, nil, func(c movingRig) {
+		r := c.at(Root)
+		p := r.create("s", 1, nil)
+		for _, value := range []string{"a", "lost", "c"} {
+			r.write(p, value)
+			c.must(r.sealActive(c.t.Context()))
+		}
+		c.must(errors.Join(r.dir.Remove(fileName(2, extentSuffix)), r.dir.Sync()))
+		c.Restart(Root)
+		c.move(p, 1)
+		r = c.at(2)
+		records, err := r.read(p, 0)
+		r.fails(err, ErrCorrupt)
+		r.prints(values(records), "[a]")
+		_, err = r.FirstAtAll(c.t.Context(), []Partition{p}, 1)
+		r.fails(err, ErrCorrupt)
+		c.must(r.DeleteRecords(c.t.Context(), map[Partition]int64{p: 2}))
+		r.expect(p, 2, "c")
+	})
+}
+
+func TestProducerStaysChargedToItsToken(t *testing.T) {
+	withMovingRig(t, nil, func(c movingRig) {
+		p := c.at(Root).create("s", 1, nil)
+		_, err := c.Root().Append(tenant.NewContext(c.t.Context(), "shop"), p, build(batch.Producer{ID: 7}, "a"))
+		c.must(err)
+		c.move(p, 1)
+		c.Restart(1)
+		c.Settle()
+		for shard, want := range []string{"0", "256"} {
+			c.Log(Shard(shard)).inspect(func(s *state) {
+				c.at(Root).prints(s.ledgers.producers.Size(producerKey(7)), want)
+				c.at(Root).prints(s.ledgers.producers.Owner(producerKey(7)), "shop")
+			})
+		}
 	})
 }
 

@@ -38,6 +38,8 @@ type describeRequest struct {
 	Cursor  uint64
 	// FirstAt asks for the first record from a timestamp on.
 	FirstAt *int64
+	// sample is set by [Log.sampleLeaders], and is not sent.
+	sample bool
 }
 
 type description struct {
@@ -113,6 +115,17 @@ func (l *Log) FirstAtAll(ctx context.Context, of []Partition, t int64) (all []Ti
 	return all, nil
 }
 
+// samplePatience is how long a sample waits for a shard, and how long later ones then leave it out.
+const samplePatience = 3 * time.Second
+
+// sampleLeaders describes the first partitions of a stream for a metric. A shard that is down delays only the first of many
+// calls, so that metrics remain available during a failure.
+func (l *Log) sampleLeaders(stream string, partitions int32) []description {
+	ctx, cancel := context.WithTimeout(l.ctx, samplePatience)
+	defer cancel()
+	return l.askLeaders(ctx, partitionNames(stream, partitions), describeRequest{sample: true})
+}
+
 // inquiry collects the descriptions of some partitions.
 type inquiry struct {
 	log     *Log
@@ -175,6 +188,8 @@ func (q *inquiry) route(open []int) map[Shard]*question {
 				q.answers[i] = description{err: ErrNotLeader}
 			case !p.foreign && !settled && q.template.FirstAt == nil:
 				q.answers[i] = p.describe()
+			case q.template.sample && time.Now().Before(q.log.mu.moves.silentUntil[p.home.Shard]):
+				q.answers[i] = description{err: ErrUnavailable}
 			default:
 				to := questions[p.home.Shard]
 				if to == nil {
@@ -197,6 +212,13 @@ func (q *inquiry) ask(ctx context.Context, shard Shard, asked *question) {
 		defer cancel()
 	}
 	all, err := describePartitions.Call(ctx, q.log, shard, asked.describeRequest)
+	q.log.inspect(func(*state) {
+		if err == nil {
+			delete(q.log.mu.moves.silentUntil, shard)
+		} else if asked.sample {
+			q.log.mu.moves.silentUntil[shard] = time.Now().Add(samplePatience)
+		}
+	})
 	for at, i := range asked.indexes {
 		if err == nil && at < len(all) && all[at].Leads {
 			q.answers[i] = all[at]

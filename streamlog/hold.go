@@ -182,7 +182,7 @@ func (l *Log) OverdueRecords(of Stream) (records int64) {
 			}
 		}
 	})
-	for i, d := range l.askLeaders(l.ctx, partitionNames(of.Name, int32(len(held))), describeRequest{}) {
+	for i, d := range l.sampleLeaders(of.Name, int32(len(held))) {
 		end := d.Overdue
 		if compacts {
 			end = d.End

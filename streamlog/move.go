@@ -48,13 +48,15 @@ type MoveStats struct {
 
 const maxRecentMoves = 256
 
-// moveShell is what the root knows about moves without storing it.
+// moveShell is what a log knows about moves and leaders without storing it.
 type moveShell struct {
 	started map[uint64]time.Time
 	// adopting has the moves whose handovers are on their way to the new leaders.
 	adopting map[partitionID]Move
 	recent   []Move
 	stats    MoveStats
+	// silentUntil has the shards that [Log.sampleLeaders] does not ask.
+	silentUntil map[Shard]time.Time
 }
 
 // Move starts to move partitions to other shards, and returns when that decision is durable. It starts all moves or none. A

@@ -40,7 +40,7 @@ func (l *Log) startMoves() {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.moves = moveShell{started: map[uint64]time.Time{}, adopting: map[partitionID]Move{}}
+	l.mu.moves = moveShell{started: map[uint64]time.Time{}, adopting: map[partitionID]Move{}, silentUntil: map[Shard]time.Time{}}
 	movers := map[uint64]*mover{}
 	for _, m := range l.mu.queues.Moves() {
 		if movers[m.Number] == nil {

@@ -280,8 +280,17 @@ func TestReadsWhileShardIsDown(t *testing.T) {
 		c.at(Root).fails(err, ErrUnavailable)
 		_, err = c.at(Root).read(p, 0)
 		c.at(Root).fails(err, ErrUnavailable)
+		started := time.Now()
+		for range 100 {
+			c.Root().ExportLag(c.at(Root).stream("s"))
+		}
+		if waited := time.Since(started); waited > samplePatience {
+			c.t.Errorf("metrics have waited %s for the shard", waited)
+		}
 		c.Start(1)
-		c.at(2).expect(p, 0, append(want, "new")...)
+		c.at(Root).expect(p, 0, append(want, "new")...)
+		c.must(c.Root().Describe(c.t.Context(), []Partition{p})[0].Err)
+		c.at(Root).prints(c.Root().ExportLag(c.at(Root).stream("s")), "13")
 
 		reader := c.Root().NewReader()
 		defer reader.Close()

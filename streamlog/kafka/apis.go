@@ -96,6 +96,7 @@ func listAPIs() map[kmsg.Key]*api {
 
 		kmsg.AlterPartitionAssignments:  serve(0, 0, (*request).alterPartitionReassignments, "4 [ s [ 4 { 4 } ] ]"),
 		kmsg.ListPartitionReassignments: listing(serve(0, 0, (*request).listPartitionReassignments, "4 [ s { 4 } ]")),
+		kmsg.AlterReplicaLogDirs:        serve(0, 2, (*request).alterReplicaLogDirs, "[ s [ s { 4 } ] ]"),
 		kmsg.ElectLeaders:               listing(serve(0, 2, (*request).electLeaders, "1@1 [ s { 4 } ] 4")),
 
 		kmsg.DescribeACLs: listing(serve(0, 3, (*request).describeACLs, "1 s 1@1 s s 1 1")),

@@ -108,7 +108,7 @@ func (r *request) describeLogDirs(req *kmsg.DescribeLogDirsRequest) kmsg.Respons
 		}
 	}
 	dir := kmsg.NewDescribeLogDirsResponseDir()
-	dir.Dir = "streams"
+	dir.Dir = logDir
 	var streams []streamlog.Stream
 	if r.log != nil {
 		streams = r.log.Streams()

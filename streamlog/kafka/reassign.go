@@ -257,6 +257,28 @@ func (a *reassignment) elect(name streamlog.Partition, electionType int8) error 
 	return nil
 }
 
+// logDir is the name of the only log directory that a broker reports.
+const logDir = "streams"
+
+// alterReplicaLogDirs changes nothing. The plan that kafka-reassign-partitions.sh prints for a rollback names the directory.
+func (*request) alterReplicaLogDirs(req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
+	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
+	for _, dir := range req.Dirs {
+		var result int16
+		if dir.Dir != logDir {
+			result = kerr.LogDirNotFound.Code
+		}
+		for _, t := range dir.Topics {
+			topic := kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic}
+			for _, i := range t.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: i, ErrorCode: result})
+			}
+			resp.Topics = append(resp.Topics, topic)
+		}
+	}
+	return resp
+}
+
 // onlyThrottles reports whether a change concerns only the rates that kafka-reassign-partitions.sh sets and clears for each
 // broker. A move copies nothing, so it keeps to any rate.
 func onlyThrottles(set streamlog.Config, reset []string) bool {

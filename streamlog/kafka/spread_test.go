@@ -238,6 +238,9 @@ func TestReassignment(t *testing.T) {
 	c.equal([]any{listed.Replicas, listed.AddingReplicas, listed.RemovingReplicas}, "[[3 1 2] [3] [2]]")
 	c.handOver(2, 2)
 	placed("[3 [3 1]]")
+	for dir, want := range map[string]error{logDir: nil, "other": kerr.LogDirNotFound} {
+		c.is(must(admin.AlterBrokerReplicaLogDirs(c.ctx, 3, kadm.AlterReplicaLogDirsReq{dir: {"t": {0: {}}}}))["t"][0].Err, want)
+	}
 	unthrottle := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "leader.replication.throttled.rate"}}
 	c.is(must(admin.AlterBrokerConfigs(c.ctx, unthrottle, 2))[0].Err, nil)
 

@@ -9,6 +9,18 @@ func (l *Log) OwnerOf(shard Shard) (owner string) {
 	return owner
 }
 
+// Led returns the partitions that this log leads.
+func (l *Log) Led() (all []Partition) {
+	l.inspect(func(s *state) {
+		for p := range s.streamPartitions() {
+			if p.leads() {
+				all = append(all, s.nameOf(p.id))
+			}
+		}
+	})
+	return all
+}
+
 // LocalRange returns the offsets and the last stable offset of a partition that this log leads, or [ErrNotLeader].
 func (l *Log) LocalRange(of Partition) (_ Range, stable int64, _ error) {
 	l.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -74,7 +75,6 @@ func (c *cluster) lead(shard streamlog.Shard) {
 	if shard == streamlog.Root {
 		c.Server = s
 	}
-	before := r.current.Load()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
 	var leading sync.WaitGroup
 	leading.Go(func() { r.Lead(ctx, s) })
@@ -82,7 +82,7 @@ func (c *cluster) lead(shard streamlog.Shard) {
 		cancel()
 		leading.Wait()
 	}
-	<-before.replaced
+	c.eventually("the broker has the shard", func() bool { return slices.Contains(r.current.Load().servers, s) })
 }
 
 func (c *cluster) stopShard(shard streamlog.Shard) {

@@ -122,7 +122,11 @@ func (f *fetch) await(req *kmsg.FetchRequest, limit int) {
 	if f.spread {
 		replaced = f.shards.replaced
 	}
-	timeout := time.NewTimer(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
+	patience := maxFetchWait
+	if f.spread && f.shards.hurries(f.session) {
+		patience = arrivalWait
+	}
+	timeout := time.NewTimer(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, patience))
 	defer timeout.Stop()
 	var contention <-chan time.Time
 	if f.memory.from != nil {
@@ -138,7 +142,7 @@ func (f *fetch) await(req *kmsg.FetchRequest, limit int) {
 			f.shards = f.current.Load()
 			replaced = f.shards.replaced
 			f.session.watch(f.shards)
-			done = ready()
+			done = ready() || f.shards.hurries(f.session)
 		case <-contention:
 			done = f.memory.wanted()
 		case <-timeout.C:

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -65,7 +66,10 @@ type host struct {
 // shardSet has the servers of a broker at one moment, in the order of their shards. It is immutable.
 type shardSet struct {
 	servers []*Server
-	// replaced is closed when a shard comes or goes.
+	created time.Time
+	// arrived has the time at which a partition of a topic has last come to the broker, if that was recently.
+	arrived map[string]time.Time
+	// replaced is closed when a shard comes or goes, and when a partition comes.
 	replaced chan struct{}
 }
 
@@ -86,23 +90,27 @@ func newHost(o Options) *host {
 }
 
 func (h *host) attach(s *Server) {
-	h.changeShards(func(all []*Server) []*Server { return append(all, s) })
+	h.changeShards(func(set *shardSet) { set.servers = append(set.servers, s) })
 }
 
 func (h *host) detach(s *Server) {
 	h.isSpread() // The shard may be the only one that knows.
 	close(s.ended)
-	h.changeShards(func(all []*Server) []*Server {
-		return slices.DeleteFunc(all, func(other *Server) bool { return other == s })
+	h.changeShards(func(set *shardSet) {
+		set.servers = slices.DeleteFunc(set.servers, func(other *Server) bool { return other == s })
 	})
 }
 
-func (h *host) changeShards(change func([]*Server) []*Server) {
+func (h *host) changeShards(change func(*shardSet)) {
 	h.changing.Lock()
 	defer h.changing.Unlock()
-	servers := change(slices.Clone(h.current.Load().servers))
-	slices.SortFunc(servers, func(a, b *Server) int { return cmp.Compare(a.log.Shard(), b.log.Shard()) })
-	close(h.current.Swap(&shardSet{servers, make(chan struct{})}).replaced)
+	old := h.current.Load()
+	next := &shardSet{slices.Clone(old.servers), time.Now(), maps.Collect(maps.All(old.arrived)), make(chan struct{})}
+	maps.DeleteFunc(next.arrived, func(_ string, t time.Time) bool { return time.Since(t) > arrivalWindow })
+	change(next)
+	slices.SortFunc(next.servers, func(a, b *Server) int { return cmp.Compare(a.log.Shard(), b.log.Shard()) })
+	h.current.Store(next)
+	close(old.replaced)
 }
 
 // isSpread reports whether the cluster has more than one shard. Once it is true, it stays so.

@@ -131,6 +131,7 @@ func (r *Router) Lead(ctx context.Context, s *Server) {
 	background.Go(func() { s.expireMembers(ctx) })
 	r.attach(s)
 	defer r.detach(s)
+	background.Go(func() { s.watchArrivals(ctx) })
 	local, disconnect := newLocalLeader(ctx)
 	r.local.Store(local)
 	defer r.local.CompareAndSwap(local, nil)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -91,9 +92,15 @@ func TestOldLeaderNamesTheNewOne(t *testing.T) {
 	waiting.SessionEpoch = 1
 	waiting.MinBytes = 1
 	waiting.MaxWaitMillis = 30_000
+	old.SetDeadline(time.Now().Add(25 * time.Second))
 	old.send(waiting)
 	c.move(0, 2)
-	c.equal(old.receive(waiting.ResponseKind()).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition.Code)
+	woken := old.receive(waiting.ResponseKind()).(*kmsg.FetchResponse)
+	if len(woken.Topics) == 0 { // The partition had only just arrived, so the fetch did not wait.
+		waiting.SessionEpoch++
+		woken = old.call(waiting).(*kmsg.FetchResponse)
+	}
+	c.equal(woken.Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition.Code)
 
 	now := c.dial(4).partition()
 	c.equal([]any{now.Leader, now.LeaderEpoch > before, now.Replicas}, "[2 true [2 3]]")
@@ -108,6 +115,25 @@ func TestOldLeaderNamesTheNewOne(t *testing.T) {
 	}
 	req.Topics[0].TopicID[0]++
 	c.equal(old.call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode, kerr.UnknownTopicID.Code)
+}
+
+// A consumer's fetch of an idle partition does not keep it from one that arrives at the same broker.
+func TestArrivalEndsAWaitingFetch(t *testing.T) {
+	c := startCluster(t, Options{})
+	c.spreadTopic(2)
+	c.eventually("fetches wait again", func() bool { return time.Since(c.routers[1].current.Load().created) > arrivalWindow })
+	w := c.dial(1)
+	w.SetDeadline(time.Now().Add(25 * time.Second))
+	req := fetchFrom(0)
+	req.MinBytes = 1
+	req.MaxWaitMillis = 30_000
+	answered := make(chan kmsg.Response, 1)
+	go func() { answered <- w.call(req) }()
+	c.eventually("the fetch ends", func() bool {
+		c.move(1, 1)
+		c.move(1, 2)
+		return len(answered) > 0
+	})
 }
 
 // A rejected batch blocks the later ones on its connection, but only until some broker has stored it.

@@ -68,11 +68,14 @@ type streams struct {
 	controller atomic.Pointer[brokerController]
 
 	// The remaining fields concern streams that are spread.
-	table    currentTable
-	leader   atomic.Pointer[leaderRoute]
-	toLeader *http.Transport
-	peers    streamlog.Peers
-	changed  chan struct{} // capacity 1; requests a report
+	// hadShards means that an earlier start of this agent has owned a shard. A server that restarts knows that seconds before
+	// its registry has caught up.
+	hadShards bool
+	table     currentTable
+	leader    atomic.Pointer[leaderRoute]
+	toLeader  *http.Transport
+	peers     streamlog.Peers
+	changed   chan struct{} // capacity 1; requests a report
 	// sharded is set for good once there is a shard besides the root. unheard means that the latest report has failed.
 	sharded, stopping, unheard atomic.Bool
 	mu                         struct {
@@ -204,7 +207,20 @@ func (s *streams) prepareToLead() (err error) {
 	if s.disk != nil {
 		s.cache.Path = filepath.Join(a.dir(replicasDir), "tmp")
 	}
-	return errors.Join(os.MkdirAll(s.cache.Path, 0o700), bucketstore.ClearCache(s.cache), os.RemoveAll(a.dir(shardCachesDir)))
+	return errors.Join(os.MkdirAll(s.cache.Path, 0o700), bucketstore.ClearCache(s.cache), s.clearShardCaches())
+}
+
+func (s *streams) clearShardCaches() error {
+	dir := s.agent.dir(shardCachesDir)
+	caches, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	s.hadShards = true
+	for _, cache := range caches {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, cache.Name())))
+	}
+	return err
 }
 
 // serve starts the listeners, each of which sends its outcome. The replicas outlast the clients, because the next

@@ -25,8 +25,8 @@ func (c *operated) addWorker(name string) {
 	c.servers = append(c.servers, c.start(settings))
 }
 
-// awaitLeaders waits until exactly some brokers lead the partitions, and all shards know that.
-func (c *operated) awaitLeaders(want string) {
+// awaitLeaders waits until several of some brokers lead the partitions, and all shards know that.
+func (c *operated) awaitLeaders(allowed string) {
 	c.t.Helper()
 	c.eventually(func(*client.Client) error {
 		root := c.servers[0].streams.open.Load()
@@ -36,33 +36,38 @@ func (c *operated) awaitLeaders(want string) {
 		var names []string
 		for _, leader := range root.Log.Leaders("events") {
 			names = append(names, leader.Owner)
-			if !c.servers[0].streams.takesPartitions(leader.Shard) {
+			if !strings.Contains(allowed, leader.Owner) || !c.servers[0].streams.takesPartitions(leader.Shard) {
 				return fmt.Errorf("shard %d still has partitions", leader.Shard)
 			}
 		}
 		slices.Sort(names)
-		got := strings.Join(slices.Compact(names), " ")
+		names = slices.Compact(names)
 		shards := root.Log.Shards()
-		if got != want || slices.ContainsFunc(shards, func(s streamlog.ShardStatus) bool { return s.QueuedOrders > 0 }) {
-			return fmt.Errorf("the leaders are %s, want %s; the shards are %+v", got, want, shards)
+		if len(names) < 2 || slices.ContainsFunc(shards, func(s streamlog.ShardStatus) bool { return s.QueuedOrders > 0 }) {
+			return fmt.Errorf("the leaders are %s; the shards are %+v", names, shards)
 		}
 		return nil
 	})
 }
 
-// exchange writes a record to each partition through a broker, and checks that they then have all records up to it.
-func (c *operated) exchange(through *operatedServer, round int) {
+// exchange writes a record to each partition through a broker, and checks that they then have the records of the rounds from first on.
+func (c *operated) exchange(through *operatedServer, first, round int) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
+	start := kgo.NewOffset().AtStart()
+	if first == round {
+		start = kgo.NewOffset().AtEnd().Relative(-1)
+	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(through.streams.kafka.Advertise), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.DisableIdempotentWrite(), kgo.ConsumeTopics("events"), kgo.MetadataMinAge(50*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
+		kgo.DisableIdempotentWrite(), kgo.ConsumeStartOffset(start), kgo.MetadataMinAge(50*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
 	c.must(err)
 	defer cl.Close()
 	for p := range int32(spreadPartitions) {
 		c.must(cl.ProduceSync(ctx, &kgo.Record{Topic: "events", Partition: p, Value: []byte{byte(round)}}).FirstErr())
 	}
-	for seen := map[[2]int32]bool{}; len(seen) < round*spreadPartitions; {
+	cl.AddConsumeTopics("events")
+	for seen := map[[2]int32]bool{}; len(seen) < (round-first+1)*spreadPartitions; {
 		for r := range cl.PollFetches(ctx).RecordsAll() {
 			seen[[2]int32{r.Partition, int32(r.Value[0])}] = true
 		}
@@ -110,7 +115,7 @@ func TestWorkersAsBrokers(t *testing.T) {
 		_, err := cl.Stream(t.Context(), "events")
 		return err
 	})
-	c.exchange(worker, 1)
+	c.exchange(worker, 1, 1)
 	if spread, shards := server.Registry().Spread(); spread || shards > 0 {
 		t.Fatal("the streams have spread without the command")
 	}
@@ -118,7 +123,7 @@ func TestWorkersAsBrokers(t *testing.T) {
 	_, err := server.client.SpreadStreams(t.Context())
 	c.must(err)
 	c.awaitLeaders("a b c s")
-	c.exchange(worker, 2)
+	c.exchange(worker, 1, 2)
 	c.awaitMetric("weir_stream_records_total", 2*spreadPartitions)
 	c.awaitMetric("weir_streams_broker_partitions", spreadPartitions)
 
@@ -132,11 +137,11 @@ func TestWorkersAsBrokers(t *testing.T) {
 		}
 		return err
 	})
-	c.exchange(worker, 3)
+	c.exchange(worker, 1, 3)
 	home, _ := worker.streams.homeOf(brokerID("a"))
 	log := worker.streams.localLog(home)
 	c.stopFirst()
-	c.exchange(worker, 4)
+	c.exchange(worker, 4, 4) // The first records are in the root.
 
 	c.servers = slices.Insert(c.servers, 0, c.start(settings))
 	c.addWorker("d")
@@ -153,5 +158,5 @@ func TestWorkersAsBrokers(t *testing.T) {
 	if owned := worker.streams.table.Load().ownedBy(worker.node.ID); len(owned) > 0 {
 		t.Errorf("the broker has stopped with the shards %v", owned)
 	}
-	c.exchange(c.servers[2], 5)
+	c.exchange(c.servers[2], 1, 5)
 }

@@ -46,7 +46,7 @@ func (s *streams) relayTarget() string {
 	mayHaveShards := leader.Streams.PeerPort != 0 && s.table.Load().Version == ""
 	if a.raft != nil {
 		_, shards := a.raft.Registry().Spread()
-		mayHaveShards = shards > 0
+		mayHaveShards = shards > 0 || mayHaveShards && s.hadShards
 	}
 	if mayHaveShards || leader.Node.ID == a.node.ID {
 		return ""

@@ -75,7 +75,7 @@ func (s *streams) makeReport() brokerReport {
 
 // runBroker follows the leader's table until ctx ends. A server has nothing to do until the streams are spread.
 func (s *streams) runBroker(ctx context.Context) {
-	for r := s.agent.Registry(); r != nil; {
+	for r := s.agent.Registry(); r != nil && !s.hadShards; {
 		changed := r.Watch(r.Index())
 		if spread, _ := r.Spread(); spread {
 			break

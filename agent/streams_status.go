@@ -112,7 +112,7 @@ func (s *streams) addBrokerHealth(h *health.Cluster) {
 		return
 	}
 	t := c.table.Load()
-	h.StreamProblem = t.problem()
+	h.StreamProblem = cmp.Or(t.problem(), s.unreachableShard())
 	if h.StreamProblem != "" {
 		h.Tolerance = 0
 	}
@@ -136,6 +136,18 @@ func (s *streams) addBrokerHealth(h *health.Cluster) {
 			}
 		}
 	}
+}
+
+// unreachableShard describes a shard that does not take the orders of the root, or is "".
+func (s *streams) unreachableShard() string {
+	if root := s.open.Load(); root != nil {
+		for _, shard := range root.Log.Shards()[1:] {
+			if !shard.Available {
+				return fmt.Sprintf("shard %d has not caught up with the leader; check that streams.replica_port of its broker can be reached", shard.Shard)
+			}
+		}
+	}
+	return ""
 }
 
 // problemOfMember says why a live agent does not do its part for streams that are spread, or is "".

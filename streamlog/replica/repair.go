@@ -96,6 +96,8 @@ type repairer struct {
 	// publish receives the result of each survey.
 	publish  func(Status)
 	scrubbed time.Time
+	// waiting means that the latest round has passed over a postponed fragment.
+	waiting bool
 }
 
 // round does a bounded amount of work, and reports whether it has repaired anything.
@@ -110,6 +112,7 @@ func (r *repairer) round(now time.Time) (repaired bool, err error) {
 	r.deleteUnlisted(found)
 	r.chooseScrub(all, now)
 	slices.SortStableFunc(all, func(a, b tracked) int { return len(found.complete(a.fragment)) - len(found.complete(b.fragment)) })
+	r.waiting = slices.ContainsFunc(all, func(f tracked) bool { return now.Before(f.postponed) })
 	budget := int64(repairBytes)
 	for _, f := range all {
 		if budget <= 0 || now.Before(f.postponed) {

@@ -112,7 +112,7 @@ func (s *Store) runRepairs() {
 		due = time.Now()
 		switch {
 		case repaired:
-		case err != nil || s.status.Load().UnderReplicated > 0:
+		case err != nil || r.waiting || s.status.Load().UnderReplicated > 0:
 			due = due.Add(quickTimeout)
 		default:
 			due = due.Add(scrubPause)

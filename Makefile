@@ -230,11 +230,13 @@ PLACEMENT_AGENTS ?= 100 1000
 stream-placement: ## simulate the balancer, the placement of replicas and the load on Raft for clusters of PLACEMENT_AGENTS agents
 	@WEIR_STREAM_AGENTS='$(PLACEMENT_AGENTS)' go test -count=1 -v -run '^TestPlacement(LoadOnRaft)?$$' ./streamlog/balance ./streamlog/replica ./streamlog
 
-STREAM_RUNS ?= 50
+STREAM_SEED     ?= 0
+STREAM_RUNS     ?= 50
+STREAM_CLUSTERS ?= 4
 
 .PHONY: stream-chaos
-stream-chaos: ## check the histories of STREAM_RUNS real clusters whose stream servers are killed, paused and damaged
-	@WEIR_STREAM_RUNS=$(STREAM_RUNS) $(integration) -run '^TestHistories$$' ./internal/test/system/streams
+stream-chaos: ## check the histories and backups of STREAM_RUNS real clusters, STREAM_CLUSTERS at a time, whose partitions move while brokers fail
+	@WEIR_STREAM_SEED=$(STREAM_SEED) WEIR_STREAM_RUNS=$(STREAM_RUNS) $(integration) -parallel $(STREAM_CLUSTERS) -run '^TestHistories$$' ./internal/test/system/streams
 
 VIEW_SEED ?= 1
 VIEW_RUNS ?= 15
@@ -245,7 +247,7 @@ view-chaos: ## check the histories and backups of VIEW_RUNS real clusters with v
 	@WEIR_VIEW_SEED=$(VIEW_SEED) WEIR_VIEW_RUNS=$(VIEW_RUNS) $(integration) -run '^TestFaults$$' ./internal/test/system/warehouse
 
 .PHONY: stream-clients
-stream-clients: ## take nine Kafka clients and MirrorMaker 2 through compaction, transactions and failovers
+stream-clients: ## take nine Kafka clients and MirrorMaker 2 through compaction, transactions, continuous moves and failovers
 	@scripts/with kafka-clients,kafka-matrix $(integration) -run '^TestClientMatrix$$' ./internal/test/system/streams
 
 .PHONY: models

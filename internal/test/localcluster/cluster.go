@@ -26,6 +26,10 @@ type Options struct {
 	Dir string
 	// Servers and Workers are how many there are. Default: 1 server.
 	Servers, Workers int
+	// Brokers is the number of workers, counted from the first, that serve Kafka clients as the servers do. Default: none.
+	Brokers int
+	// Spares is the number of workers, counted from the last, that are configured but not started. Default: none.
+	Spares int
 	// Slots are those of each node that runs tasks. Default: 2.
 	Slots int
 	// ServerSlots are those of servers. Default: none, so that servers run no tasks; Slots where
@@ -85,6 +89,8 @@ func (o *Options) Validate() error {
 		return fmt.Errorf("localcluster: %d servers: it must be 1, 3 or 5", o.Servers)
 	case o.Workers < 0 || o.Slots < 0 || o.ServerSlots < 0:
 		return errors.New("localcluster: workers and slots cannot be negative")
+	case min(o.Brokers, o.Spares) < 0 || max(o.Brokers, o.Spares) > o.Workers:
+		return errors.New("localcluster: brokers and spares must be among the workers")
 	}
 	return nil
 }
@@ -143,7 +149,7 @@ func Start(ctx context.Context, o Options) (_ *Cluster, err error) {
 			return nil, err
 		}
 	}
-	for _, n := range c.nodes {
+	for _, n := range c.nodes[:len(c.nodes)-o.Spares] {
 		if err := n.Start(ctx); err != nil {
 			return nil, err
 		}

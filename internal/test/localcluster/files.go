@@ -106,11 +106,11 @@ func (n *Node) place() error {
 	if n.c.o.Database != nil {
 		n.Postgres = at(6)
 	}
+	if n.c.o.Streams != nil && n.index < n.c.o.Servers+n.c.o.Brokers {
+		n.Kafka = at(5)
+	}
 	if n.Server {
 		n.Raft = at(3)
-		if n.c.o.Streams != nil {
-			n.Kafka = at(5)
-		}
 		if !n.c.o.Secure { // who comes there has neither certificate nor token
 			n.Beam = at(4)
 		}
@@ -139,6 +139,8 @@ func (c *Cluster) writeCertificates() error {
 		w := certs.Wanted{Role: certs.Agent, Name: n.Name, Hosts: []string{n.Host}, TTL: goodFor}
 		if n.Server {
 			w.Role = certs.Server
+		} else if n.Kafka != "" {
+			w.Role = certs.Broker
 		}
 		wanted = append(wanted, w)
 	}

@@ -24,7 +24,7 @@ type Node struct {
 	// latter also in a secure cluster.
 	Host                          string
 	HTTP, RPC, Raft, Beam, Gossip string
-	// Kafka is the host:port for Kafka clients, on a server with stream storage.
+	// Kafka is the host:port for Kafka clients, if the node is a broker.
 	Kafka string
 	// Postgres is the host:port for PostgreSQL clients, if the cluster has a SQL server.
 	Postgres string

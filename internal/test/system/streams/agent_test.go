@@ -8,7 +8,9 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,14 +36,23 @@ func startWith(t *testing.T, secure bool, streams map[string]any) *agent {
 	return startCluster(t, localcluster.Options{Secure: secure, Streams: streams})
 }
 
+var clusters atomic.Int32
+
 func startCluster(t *testing.T, o localcluster.Options) *agent {
 	o.Streams["partitions"], o.Streams["min_free"] = 3, "16MiB"
 	a := &agent{t: t}
 	var err error
 	a.weir = program.Path(t, "cmd/weir")
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	limit := 10 * time.Minute
+	if deadline, ok := t.Deadline(); ok { // The test then reports what it was waiting for.
+		limit = min(limit, time.Until(deadline)-5*time.Second)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
-	a.ctx, a.cancel, o.Binary, o.Dir = ctx, cancel, a.weir, cmp.Or(o.Dir, t.TempDir())
+	a.ctx = ctx
+	a.cancel = cancel
+	o.Binary = a.weir
+	o.Dir = cmp.Or(o.Dir, filepath.Join(t.ArtifactDir(), fmt.Sprint("cluster", clusters.Add(1)))) // The flag -artifacts keeps it.
 	a.Cluster, err = localcluster.Start(ctx, o)
 	a.must(err)
 	a.kafka = a.Servers()[0].Kafka
@@ -112,13 +123,13 @@ func (a *agent) cli(args ...string) (out string) {
 	return out
 }
 
-// awaitReplicas returns the leader, once all fragments have three replicas.
+// awaitReplicas returns the leader, once all fragments have three replicas and all partitions are served.
 func (a *agent) awaitReplicas() (leader *localcluster.Node) {
 	a.t.Helper()
 	a.eventually(func() error {
 		s, err := a.Client(token.Read).StreamStatus(a.ctx)
 		leader = a.Node(s.Leader)
-		if err == nil && s.UnderReplicated > 0 {
+		if err == nil && (s.UnderReplicated > 0 || s.OfflinePartitions > 0) {
 			return fmt.Errorf("the status is %+v", s)
 		}
 		return err
@@ -127,10 +138,21 @@ func (a *agent) awaitReplicas() (leader *localcluster.Node) {
 }
 
 func (a *agent) brokers() (all []string) {
-	for _, n := range a.Servers() {
+	for _, n := range a.Brokers() {
 		all = append(all, n.Kafka)
 	}
 	return all
+}
+
+func (a *agent) glob(pattern ...string) []string {
+	names, err := filepath.Glob(filepath.Join(pattern...))
+	a.must(err)
+	return names
+}
+
+// fragments returns the files of an agent's replicas, of all shards.
+func (a *agent) fragments(n *localcluster.Node) []string {
+	return append(a.glob(n.Data(), "stream-replicas", "*.fragment"), a.glob(n.Data(), "stream-replicas", "*", "*.fragment")...)
 }
 
 func newS3(t *testing.T) *storetest.S3 {

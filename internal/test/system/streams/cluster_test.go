@@ -34,7 +34,8 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// Kafka's Java client and librdkafka bootstrap from a follower, and keep producing while the leader is killed.
+// Kafka's Java client and librdkafka bootstrap from a follower, and keep producing while the leader of both
+// the cluster and the partition is killed.
 func TestClientsFailOver(t *testing.T) {
 	a := startCluster(t, localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}})
 	a.cli("stream", "create", "t", "--partitions", "1", "--config", "min.insync.replicas=2", "--if-not-exists")
@@ -53,7 +54,9 @@ func TestClientsFailOver(t *testing.T) {
 	var want []string
 	for round := range 2 {
 		if round > 0 {
-			a.must(a.awaitReplicas().Kill())
+			leader := a.awaitReplicas()
+			a.place("t", leader)
+			a.must(leader.Kill())
 		}
 		for i, in := range inputs {
 			want = append(want, fmt.Sprint(round, "-", i))
@@ -78,7 +81,7 @@ func TestLifeCycle(t *testing.T) {
 	backup := filepath.Join(dir, "backup.tar")
 	single.run(`{"n": 41}`+"\n", "kcat", "-b", single.kafka, "-P", "-t", "numbers")
 	single.cli("stream", "backup", backup)
-	a := startCluster(t, localcluster.Options{Servers: 3, Workers: 1, Secure: true, Streams: map[string]any{"storage": "replicated"},
+	a := startCluster(t, localcluster.Options{Servers: 3, Workers: 1, Brokers: 1, Secure: true, Streams: map[string]any{"storage": "replicated"},
 		Configure: func(node int, c map[string]any) {
 			if node == 1 {
 				single.cli("stream", "restore", backup, "--data-dir", c["data_dir"].(string))
@@ -92,16 +95,8 @@ func TestLifeCycle(t *testing.T) {
 		CREATE TABLE results (n int) WITH (connector = 'stream', credentials = '${STREAMS}');
 		INSERT INTO results SELECT n + 1 FROM numbers`)
 
-	drained := a.Servers()[1]
-	a.cli("node", "drain", drained.Name)
+	a.drain(a.Servers()[1])
 	a.contains(a.cli("stream", "status", "-o", "json"), `"draining"`)
-	a.eventually(func() error {
-		if left, _ := filepath.Glob(filepath.Join(drained.Data(), "stream-replicas", "*.fragment")); len(left) > 0 {
-			return fmt.Errorf("the drained agent has %v", left)
-		}
-		return nil
-	})
-	a.cli("stream", "status", "--check")
 
 	damaged := a.Servers()[0]
 	a.must(damaged.Kill())
@@ -121,6 +116,7 @@ func TestFrozenLeader(t *testing.T) {
 	a.awaitReplicas()
 	a.run("kept\n", "kcat", "-b", a.kafka, "-P", "-t", "t")
 	leader := a.awaitReplicas()
+	a.place("t", leader, leader, leader)
 	follower := a.Servers()[(leader.Index()+1)%3]
 	a.must(leader.Signal(syscall.SIGSTOP))
 	defer func() { a.must(leader.Kill()) }()

@@ -152,6 +152,7 @@ func TestKafkaStreams(t *testing.T) {
 	kill, stop, counts := run(), a.feedTopic(event), a.readCommitted("counts")
 	counts.advance()
 	a.awaitCompaction("counts-totals-changelog")
+	a.awaitSteps(1, a.keepMoving(0, 2*time.Second, "events", "counts", "counts-totals-changelog"))
 	before := a.memberID("counts")
 	counts.failOver()
 	if after := a.memberID("counts"); after != before { // It has then discarded its state, and restored it from the changelogs.
@@ -189,7 +190,7 @@ func TestKafkaStreams(t *testing.T) {
 	})
 }
 
-// TestKafkaSink copies a topic with Weir's own Kafka connector, while brokers and the job are killed.
+// TestKafkaSink copies a topic with Weir's own Kafka connector, while partitions move, and brokers and the job are killed.
 func TestKafkaSink(t *testing.T) {
 	t.Parallel()
 	a := startReplicated(t)
@@ -205,6 +206,7 @@ func TestKafkaSink(t *testing.T) {
 	value := func(n int) []byte { return fmt.Appendf(nil, `{"n":%d}`, n) }
 	kill, output := run(), a.readCommitted("output")
 	stop := a.feedTopic(func(n int) *kgo.Record { return &kgo.Record{Topic: "input", Key: value(n), Value: value(n)} })
+	a.awaitSteps(1, a.keepMoving(0, 2*time.Second, "input", "output"))
 	output.failOver()
 	kill()
 	run()

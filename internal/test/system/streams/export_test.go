@@ -50,7 +50,7 @@ func (a *agent) awaitExport(stream string) {
 
 const batchSQL = "SET 'execution.runtime-mode' = 'batch'; "
 
-// TestExportWhileLeadersAreKilled writes the same records to a plain and a compacted stream.
+// TestExportWhileLeadersAreKilled writes the same records to a plain and a compacted stream, whose partitions move.
 func TestExportWhileLeadersAreKilled(t *testing.T) {
 	python := os.Getenv("WEIR_LAKE")
 	if python == "" {
@@ -66,6 +66,7 @@ func TestExportWhileLeadersAreKilled(t *testing.T) {
 	producer, err := kgo.NewClient(kgo.SeedBrokers(a.brokers()...), kgo.MetadataMinAge(100*time.Millisecond), kgo.UnknownTopicRetries(-1))
 	a.must(err)
 	defer producer.Close()
+	a.keepMoving(0, 2*time.Second, "events", "latest")
 	latest, count, sum := map[int]int{}, 0, 0
 	for round := range 12 {
 		var records []*kgo.Record

@@ -40,7 +40,7 @@ type clientMatrix struct {
 	}
 }
 
-// TestClientMatrix takes many clients through compaction, transactions and failovers.
+// TestClientMatrix takes many clients through compaction, transactions, continuous moves and failovers.
 func TestClientMatrix(t *testing.T) {
 	dir := os.Getenv("WEIR_KAFKA_MATRIX")
 	if dir == "" {
@@ -48,13 +48,21 @@ func TestClientMatrix(t *testing.T) {
 	}
 	m := &clientMatrix{agent: startReplicated(t)}
 	m.fillAndCompact()
-	m.startClients(dir)
+	outputs := m.startClients(dir)
 	m.awaitCopies("compaction")
 	m.pause() // A client that loops at the end of a compacted partition now repeats records.
 	m.awaitCopies("idling")
 
+	// A client may take a second to find a new leader, and would never catch up with faster moves.
+	moves := m.keepMoving(0, 2*time.Second, append(outputs, "input")...)
+	for range 10 {
+		m.write(1)
+		m.awaitSteps(1, moves)
+	}
+	m.awaitCopies("moves")
+
 	m.withoutLeader(func() {
-		m.awaitPartition("input", 2, 2)
+		m.awaitPartition(mirrorMaker, 2, 2)
 		m.pause() // The idle clients learn that their coordinator has gone.
 		m.write(3)
 		m.awaitCopies("the loss of the leader")
@@ -73,11 +81,12 @@ func TestClientMatrix(t *testing.T) {
 		m.must(leader.Start(m.ctx))
 		m.write(3)
 		m.awaitCopies("a restart of two servers")
+		m.awaitSteps(1, moves)
 	}
 	m.contains(m.cli("stream", "describe", mirrorMaker), "compression.type=gzip", "segment.index.bytes=4096")
 }
 
-func (m *clientMatrix) pause() { m.must(retry.Sleep(m.ctx, 3*time.Second)) }
+func (a *agent) pause() { a.must(retry.Sleep(a.ctx, 3*time.Second)) }
 
 // transact writes a value for each of five keys, and returns the values.
 func (m *clientMatrix) transact(c *kgo.Client, first int, prefix string, end kgo.TransactionEndTry) (values []string) {
@@ -115,13 +124,13 @@ func (m *clientMatrix) fillAndCompact() {
 	})
 }
 
-func (m *clientMatrix) startClients(dir string) {
+// startClients returns the topics that the programs write, except for that of MirrorMaker.
+func (m *clientMatrix) startClients(dir string) (outputs []string) {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	java := func(jars string, args ...string) *exec.Cmd {
 		return m.jvm(nil, append([]string{"-cp", in("classes") + string(filepath.ListSeparator) + jars}, args...)...) // The last -cp applies.
 	}
 	m.mu.copied = map[string][]string{mirrorMaker: nil}
-	outputs := []string{mirrorMaker}
 	for name, cmd := range map[string]*exec.Cmd{
 		"kafka-go":       exec.CommandContext(m.ctx, in("bin/copy"), "kafka-go"),
 		"sarama":         exec.CommandContext(m.ctx, in("bin/copy"), "sarama"),
@@ -143,7 +152,7 @@ func (m *clientMatrix) startClients(dir string) {
 	m.must(os.WriteFile(properties, fmt.Appendf(nil, mirrorMakerProperties, m.bootstrap()), 0o600))
 	m.background(java(in("mirror/*"), "org.apache.kafka.connect.mirror.MirrorMaker", properties, "--clusters", "target"))
 
-	reader := m.kafkaClient(kgo.ConsumeTopics(outputs...), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.MetadataMaxAge(2*time.Second))
+	reader := m.kafkaClient(kgo.ConsumeTopics(append(outputs, mirrorMaker)...), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.MetadataMaxAge(2*time.Second))
 	var polling sync.WaitGroup
 	m.t.Cleanup(polling.Wait)
 	polling.Go(func() {
@@ -157,6 +166,7 @@ func (m *clientMatrix) startClients(dir string) {
 			})
 		}
 	})
+	return outputs
 }
 
 // The cluster is both the source and the target.

@@ -19,6 +19,7 @@ import (
 // startReplicated starts three brokers, and waits until they have replicated their files.
 func startReplicated(t *testing.T) *agent {
 	a := startCluster(t, localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}})
+	a.must(a.AwaitBrokers(a.ctx))
 	a.awaitReplicas()
 	return a
 }

@@ -40,7 +40,10 @@ func (s *Service) statuses(ctx context.Context, timeout time.Duration, of []stre
 		}
 		// A leader may not know a new partition yet, so only this log can say that there is none.
 		_, missing := s.Log.Leader(p)
-		offline := api.Errorf(api.CodeUnavailable, "the leader of %s does not answer: %v", p, all[i].Err).WithHint(brokersHint)
+		offline := api.Errorf(api.CodeUnavailable, "the leader of %s does not answer", p).WithHint(brokersHint)
+		if !errors.Is(all[i].Err, streamlog.ErrUnreachable) {
+			offline.Message += ": " + all[i].Err.Error()
+		}
 		all[i] = streamlog.PartitionStatus{Err: cmp.Or[error](apiError(missing), offline)}
 	}
 	return all

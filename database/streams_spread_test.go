@@ -4,12 +4,10 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/internal/test/kit/streamtest"
-	"github.com/weirflow/weir/streamlog/service"
-	"github.com/weirflow/weir/web"
 )
 
 func TestSourceAndSinkAcrossBrokers(t *testing.T) {
-	brokers := streamtest.StartCluster(t, 3, func(_ *web.Options, b *service.Broker) { b.Relays = true })
+	brokers := streamtest.StartCluster(t, 3, streamtest.Relayed)
 	events := &eventStream{Server: brokers.Server, t: t}
 	events.create()
 	events.produce(0, `{"n": 1}`)

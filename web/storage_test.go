@@ -107,3 +107,20 @@ func TestProduceBodyAndAudit(t *testing.T) {
 		}
 	})
 }
+
+type spreadStreams struct {
+	acceptingStreams
+	web.SpreadStreams
+}
+
+func (spreadStreams) Reassign(context.Context, string, streams.Reassignment) (streams.Info, error) {
+	return streams.Info{}, nil
+}
+
+func TestReassignmentIsAudited(t *testing.T) {
+	b := newBench(t, func(o *web.Options) { o.Streams = func() (web.Streams, error) { return spreadStreams{}, nil } })
+	w := b.ask(token.Admin, "POST", "/v1/streams/s/reassign", `{"partitions": [3], "broker": "w2"}`)
+	if log := b.audit.String(); w.Code != http.StatusOK || !strings.Contains(log, "reassignPartitions") || !strings.Contains(log, "[3] Broker:w2") {
+		t.Errorf("%d %s, and the audit log is:\n%s", w.Code, w.Body, log)
+	}
+}

@@ -11,7 +11,7 @@ import (
 
 func TestStreamCommandsShowBrokers(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	brokers := streamtest.StartCluster(t, 3, nil)
+	brokers := streamtest.StartCluster(t, 3, streamtest.Direct)
 	run := func(line string, patterns ...string) {
 		t.Helper()
 		var out strings.Builder

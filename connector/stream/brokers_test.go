@@ -7,12 +7,10 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
 
@@ -24,9 +22,6 @@ import (
 	"github.com/weirflow/weir/sdk/run"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/batch"
-	"github.com/weirflow/weir/streamlog/service"
-	"github.com/weirflow/weir/web"
-	"github.com/weirflow/weir/web/token"
 )
 
 // valueBytes exceeds what a manifest has inline, and all that a test's requests have apart from records.
@@ -40,8 +35,8 @@ func large(first, count int) (values []string) {
 }
 
 // startSpread has three brokers, and the stream s with a partition on each.
-func startSpread(t *testing.T, adjust func(*web.Options, *service.Broker)) (rig, *streamtest.Cluster, streamlog.Stream) {
-	c := streamtest.StartCluster(t, 3, adjust)
+func startSpread(t *testing.T, access streamtest.Access) (rig, *streamtest.Cluster, streamlog.Stream) {
+	c := streamtest.StartCluster(t, 3, access)
 	r := rig{c.Server, t}
 	return r, c, r.create(3)
 }
@@ -72,7 +67,7 @@ func (r rig) writeToEach(st streamlog.Stream, first int) {
 }
 
 func TestJobExchangesBytesWithLeaders(t *testing.T) {
-	r, c, st := startSpread(t, nil)
+	r, c, st := startSpread(t, streamtest.Direct)
 	for i := range 20 { // Each sink needs two rounds.
 		r.writeToEach(st, 3*i)
 	}
@@ -102,7 +97,7 @@ func TestJobExchangesBytesWithLeaders(t *testing.T) {
 }
 
 func TestSourceFollowsLeaders(t *testing.T) {
-	r, c, st := startSpread(t, nil)
+	r, c, st := startSpread(t, streamtest.Direct)
 	r.writeToEach(st, 0)
 	j := sourcetest.Start(t, r.source("s", stream.SourceOptions{}), sourcetest.Options{Real: true}, nil)
 	j.Read(3)
@@ -135,7 +130,7 @@ func TestSourceFollowsLeaders(t *testing.T) {
 }
 
 func TestOutputSurvivesItsUploads(t *testing.T) {
-	r, c, _ := startSpread(t, nil)
+	r, c, _ := startSpread(t, streamtest.Direct)
 	j := r.startJob()
 	errKilled := errors.New("killed")
 	restart := func(shard streamlog.Shard) func() error {
@@ -182,7 +177,7 @@ func TestOutputSurvivesItsUploads(t *testing.T) {
 }
 
 func TestSinkSurvivesAcrossBrokers(t *testing.T) {
-	r, c, _ := startSpread(t, nil)
+	r, c, _ := startSpread(t, streamtest.Direct)
 	var requests atomic.Int64
 	r.LoseResponse.Store(new(func(q *http.Request) bool { return q.Method == http.MethodPost && requests.Add(1)%23 == 0 }))
 	record := func(n int) string {
@@ -196,23 +191,8 @@ func TestSinkSurvivesAcrossBrokers(t *testing.T) {
 
 // A broker's address may lead to something else where a program runs.
 func TestUnreachableBrokerGetsNoToken(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "tokens.json")
-	secret, err := token.Create(file, "job", token.Read, time.Now(), time.Time{}, "produce:s")
-	tokens, openErr := token.Open(file, nil, nil)
-	if err != nil || openErr != nil {
-		t.Fatal(err, openErr)
-	}
-	t.Setenv(stream.CredentialsEnv, secret)
-	r, c, st := startSpread(t, func(o *web.Options, b *service.Broker) {
-		o.Tokens = tokens
-		b.Grants = storedGrants{}.Allows
-		if root := o.Streams; root != nil {
-			o.Streams = func() (web.Streams, error) {
-				s, err := root()
-				return storedGrants{s}, err
-			}
-		}
-	})
+	r, c, st := startSpread(t, streamtest.WithToken)
+	t.Setenv(stream.CredentialsEnv, c.Token)
 	stranger := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		if q.Header.Get("Authorization") != "" || q.ContentLength != 0 {
 			t.Errorf("another cluster has received a token or records at %s", q.URL)
@@ -237,18 +217,10 @@ func TestUnreachableBrokerGetsNoToken(t *testing.T) {
 	r.wantValues(r.read("s", stream.SourceOptions{}), 12)
 }
 
-// storedGrants has an ACL that lets everybody consume.
-type storedGrants struct{ web.Streams }
-
-func (storedGrants) Allows(_, action, _ string) bool { return action == "consume" }
-
 // The SQL server uses only its own agent. Without the route for the leaders, a program behaves as one of release 0.3.0.
 func TestProgramsThatUseOneAgent(t *testing.T) {
-	for route, adjust := range map[string]func(*web.Options, *service.Broker){
-		"leader-read": func(_ *web.Options, b *service.Broker) { b.Relays = true },
-		"read":        func(o *web.Options, _ *service.Broker) { o.Broker = nil },
-	} {
-		r, c, st := startSpread(t, adjust)
+	for route, access := range map[string]streamtest.Access{"leader-read": streamtest.Relayed, "read": streamtest.RootOnly} {
+		r, c, st := startSpread(t, access)
 		r.writeToEach(st, 0)
 		j := sourcetest.Start(t, r.source("s", stream.SourceOptions{}), sourcetest.Options{Real: true}, nil)
 		j.Read(3)

@@ -50,6 +50,8 @@ type router struct {
 	known   atomic.Pointer[placement]
 	// asking has an element during a lookup.
 	asking chan struct{}
+	// refreshed, if set before the first use, is called after each lookup.
+	refreshed func()
 }
 
 // routerOf returns the session's router for a stream. log may be nil.
@@ -121,6 +123,9 @@ func (r *router) lookUp(ctx context.Context) {
 	}
 	next.expires = time.Now().Add(age)
 	r.known.Store(&next)
+	if r.refreshed != nil {
+		r.refreshed()
+	}
 }
 
 // afterRefusal waits before a further try, except before the second, and returns the leaders for it.

@@ -45,6 +45,7 @@ func newReader(config *sourceConfig, task *operator.ReaderContext) (_ *reader, e
 	r.wake = make(chan struct{}, 1)
 	r.stop = stop
 	r.router = r.routerOf(config.name, task.Log)
+	r.router.refreshed = r.signal // A long poll may be waiting at a former leader, or at a server.
 	r.mu.polls = map[streams.Shard]*poll{}
 	r.reached.Store(true) // the enumerator has reached the cluster before
 	r.fetching.Go(func() { r.run(ctx) })

@@ -23,7 +23,7 @@ func TestReplicationUploadsInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c := streamtest.StartCluster(t, 3, nil)
+	c := streamtest.StartCluster(t, 3, streamtest.Direct)
 	task := &operator.WriterContext{Context: t.Context(), Job: "job", Operator: "out", Attempt: 1, Staging: new(sinktest.Staging), Log: slog.Default()}
 	uploads, err := newUploader(Connection{Address: c.URL}, task)
 	must(err)

@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/inspect"
@@ -17,6 +19,7 @@ import (
 	"github.com/weirflow/weir/streamlog/service"
 	"github.com/weirflow/weir/streamlog/shardtest"
 	"github.com/weirflow/weir/web"
+	"github.com/weirflow/weir/web/token"
 	"github.com/weirflow/weir/web/webtest"
 )
 
@@ -26,6 +29,8 @@ type Cluster struct {
 	*Server
 	Shards  *shardtest.Cluster
 	Brokers []*Broker
+	// Token is set if the cluster requires one.
+	Token string
 }
 
 // Broker is a member of a [Cluster].
@@ -44,23 +49,40 @@ func (b *Broker) Traffic(last string) *atomic.Int64 {
 	return counter.(*atomic.Int64)
 }
 
-// StartCluster starts n brokers that run until the test ends. The function adjust may be nil.
-func StartCluster(t *testing.T, n int, adjust func(*web.Options, *service.Broker)) *Cluster {
+// Access says how clients use a [Cluster].
+type Access int
+
+const (
+	// Direct lets everybody use every broker.
+	Direct Access = iota
+	// WithToken requires [Cluster.Token]. The token file lets it produce, and a stored ACL lets it consume.
+	WithToken
+	// Relayed is the access that the SQL server has through its agent.
+	Relayed
+	// RootOnly omits the routes that release 0.3.0 lacks.
+	RootOnly
+)
+
+// StartCluster starts n brokers that run until the test ends.
+func StartCluster(t *testing.T, n int, access Access) *Cluster {
 	c := &Cluster{Server: &Server{t: t}, Shards: shardtest.New(t, n, nil)}
+	var tokens *token.Set
+	if access == WithToken {
+		tokens = c.createToken()
+	}
 	for i := range n {
 		b := new(Broker)
 		c.Brokers = append(c.Brokers, b)
 		c.attach(streamlog.Shard(i))
-		broker := &service.Broker{Agent: fmt.Sprint("agent-", i), Logs: b.logs, Brokers: c.describe}
-		o := web.Options{Log: slog.New(slog.DiscardHandler), Rate: 1e6, Burst: 1e6, Broker: broker}
+		o := web.Options{Log: slog.New(slog.DiscardHandler), Rate: 1e6, Burst: 1e6, Tokens: tokens}
 		var backend web.Backend
 		if i == 0 {
 			backend = webtest.New()
 			o.Streams = c.root
 			o.Endpoints = inspect.Endpoints{Kafka: "127.0.0.1:1"}
 		}
-		if adjust != nil {
-			adjust(&o, broker)
+		if access != RootOnly {
+			o.Broker = &service.Broker{Agent: fmt.Sprint("agent-", i), Logs: b.logs, Brokers: c.describe, Grants: withACL{}.Allows, Relays: access == Relayed}
 		}
 		server := httptest.NewServer(b.counting(c.losing(web.New(backend, o))))
 		t.Cleanup(server.Close)
@@ -70,11 +92,29 @@ func StartCluster(t *testing.T, n int, adjust func(*web.Options, *service.Broker
 	return c
 }
 
+func (c *Cluster) createToken() (tokens *token.Set) {
+	file := filepath.Join(c.t.TempDir(), "tokens.json")
+	secret, err := token.Create(file, "job", token.Read, time.Now(), time.Time{}, "produce:*")
+	if err == nil {
+		tokens, err = token.Open(file, nil, nil)
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.Token = secret
+	return tokens
+}
+
+type withACL struct{ *served }
+
+// Allows implements [web.StoredGrants].
+func (withACL) Allows(_, action, _ string) bool { return action == "consume" }
+
 func (c *Cluster) root() (web.Streams, error) {
 	if c.Brokers[streamlog.Root].log.Load() == nil {
 		return nil, api.Errorf(api.CodeNoLeader, "the root is down")
 	}
-	return c.open.Load(), nil
+	return withACL{c.open.Load()}, nil
 }
 
 func (b *Broker) logs() []*streamlog.Log {

@@ -12,7 +12,7 @@ import (
 
 // threeBrokers has the stream orders with a partition on each broker. The last broker is down, and no other takes over.
 func threeBrokers(t *testing.T) *client.Client {
-	brokers := streamtest.StartCluster(t, 3, nil)
+	brokers := streamtest.StartCluster(t, 3, streamtest.Direct)
 	c, err := client.New(client.Config{Addresses: []string{brokers.URL}})
 	if err == nil {
 		_, err = c.CreateStream(t.Context(), "orders", streams.Spec{Partitions: 3})

@@ -38,4 +38,6 @@ test("the brokers show their partitions, load and moves", async () => {
   await row("Brokers", /^broker-2 unavailable /).waitFor();
   await row("Moves", /^orders 0 broker-0 broker-1 .* ms$/).waitFor();
   await accessible(page, "brokers");
+  // The server has only stream storage, so it refuses the requests of the other pages.
+  assert.deepEqual(wrong.filter((w) => !w.includes("status of ")), []);
 });

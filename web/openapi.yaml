@@ -2363,8 +2363,11 @@ components:
         replica_problem:
           description: "ReplicaProblem is why ReplicaTolerance is 0."
           type: string
+        stream_problem:
+          description: "StreamProblem is why some partitions of streams that are spread have no leader. Tolerance is then 0."
+          type: string
         nodes:
-          description: "Nodes lists all servers, and the workers that have a problem, sorted by name."
+          description: "Nodes lists all servers and brokers, and the other workers that have a problem, sorted by name."
           type: array
           items: {$ref: "#/components/schemas/HealthNode"}
       required: [tolerance, voters, healthy_voters, voter_tolerance, nodes]
@@ -2379,6 +2382,10 @@ components:
         role:
           type: string
           enum: [leader, voter, non-voter, rejected, worker]
+        shards:
+          description: "Shards lists the shards of stream storage that a broker owns, if the streams are spread. Shard 0 is the leader's."
+          type: array
+          items: {type: integer}
         problem:
           description: "Problem is empty if the agent is healthy."
           type: string

@@ -2308,7 +2308,9 @@ export interface components {
             replica_tolerance?: number;
             /** @description ReplicaProblem is why ReplicaTolerance is 0. */
             replica_problem?: string;
-            /** @description Nodes lists all servers, and the workers that have a problem, sorted by name. */
+            /** @description StreamProblem is why some partitions of streams that are spread have no leader. Tolerance is then 0. */
+            stream_problem?: string;
+            /** @description Nodes lists all servers and brokers, and the other workers that have a problem, sorted by name. */
             nodes: components["schemas"]["HealthNode"][];
         };
         /** @description Node describes the health of an agent. */
@@ -2317,6 +2319,8 @@ export interface components {
             name: string;
             /** @enum {string} */
             role: "leader" | "voter" | "non-voter" | "rejected" | "worker";
+            /** @description Shards lists the shards of stream storage that a broker owns, if the streams are spread. Shard 0 is the leader's. */
+            shards?: number[];
             /** @description Problem is empty if the agent is healthy. */
             problem?: string;
         };

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog"
 )
 
@@ -21,6 +23,8 @@ const (
 	// fetchPatience is how long a larger fetch waits for memory before it becomes a small one.
 	fetchPatience = time.Second
 	maxFetchWait  = 30 * time.Second
+	// outagePause delays an empty response while a shard with older records fails over, because clients retry at once.
+	outagePause   = 100 * time.Millisecond
 	readCommitted = 1
 	// From these versions on, a fetch names its topics by their ids, and is told of new leaders.
 	fetchByID      = 13
@@ -51,13 +55,13 @@ func (r *request) fetch(req *kmsg.FetchRequest) kmsg.Response {
 	f := fetch{request: r, session: session, readers: readers{committed: session.committed}}
 	limit := r.fetchLimit(min(int(req.MaxBytes), maxFetch))
 	f.await(req, limit)
-	if err := f.answer(limit); err != nil {
+	if err := f.answer(req, limit); err != nil {
 		r.close(err)
 	}
 	return nil
 }
 
-func (f *fetch) answer(limit int) error {
+func (f *fetch) answer(req *kmsg.FetchRequest, limit int) error {
 	memory, err := f.reserve(limit)
 	if err != nil {
 		return err
@@ -70,6 +74,10 @@ func (f *fetch) answer(limit int) error {
 	parts := f.read(records)
 	if memory.from == f.largeFetches && len(records.data) > 0 {
 		f.lastLargeRead.Store(int64(time.Since(f.started)))
+	}
+	if f.spread && len(records.data) == 0 && slices.ContainsFunc(parts, func(p *fetchPart) bool { return errors.Is(p.err, streamlog.ErrUnavailable) }) {
+		records.end()
+		_ = retry.Sleep(f.ctx, min(time.Duration(req.MaxWaitMillis)*time.Millisecond, outagePause))
 	}
 	return f.send(parts, records)
 }

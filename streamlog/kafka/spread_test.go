@@ -136,6 +136,20 @@ func TestArrivalEndsAWaitingFetch(t *testing.T) {
 	})
 }
 
+func TestFetchPausesWithoutAClosedRange(t *testing.T) {
+	c := startCluster(t, Options{})
+	c.spreadTopic(1)
+	c.dial(1).producePlain(1)
+	c.move(0, 2)
+	c.stopShard(1)
+	req := fetchFrom(0)
+	req.MaxWaitMillis = 500
+	req.Topics[0].Partitions[0].CurrentLeaderEpoch = anyEpoch
+	started := time.Now()
+	got := c.dial(2).call(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	c.equal([]any{got.ErrorCode, time.Since(started) >= outagePause}, []any{kerr.KafkaStorageError.Code, true})
+}
+
 // A rejected batch blocks the later ones on its connection, but only until some broker has stored it.
 func TestPartitionReturnsToItsProducer(t *testing.T) {
 	c := startCluster(t, Options{})

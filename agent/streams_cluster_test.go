@@ -1,9 +1,11 @@
 package agent
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +16,9 @@ import (
 	"github.com/weirflow/weir/agent/config"
 	"github.com/weirflow/weir/api/client"
 	apistreams "github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/cluster/gossip"
 	"github.com/weirflow/weir/streamlog"
+	"github.com/weirflow/weir/streamlog/journal"
 )
 
 const spreadPartitions = 8
@@ -97,6 +101,35 @@ func (c *operated) awaitMetric(name string, want float64) {
 	})
 }
 
+// announceFormat makes an agent look like another release to the leader.
+func (c *operated) announceFormat(s *operatedServer, format int) {
+	s.updateMeta(c.t.Context(), func(m *gossip.Meta) { m.Streams.Format = format })
+	c.eventually(func(*client.Client) error {
+		if m, _ := c.servers[0].member(string(s.node.ID)); m.Streams.Format != format {
+			return errors.New("the leader has not received the format")
+		}
+		return nil
+	})
+}
+
+// restoreLocally continues with a round on a single server, from a backup of all shards.
+func (c *operated) restoreLocally(leader *operatedServer, round int) {
+	var archive bytes.Buffer
+	c.eventually(func(*client.Client) error {
+		archive.Reset()
+		return leader.streams.localLog(streamlog.Root).Backup(c.t.Context(), &archive)
+	})
+	single := &operated{t: c.t}
+	settings := single.configure("restored")
+	settings.Server.BootstrapExpect = 1
+	settings.Streams.Storage = config.StorageLocal
+	_, err := streamlog.Restore(streamlog.Options{Dir: filepath.Join(settings.DataDir, localStreamsDir)}, &archive)
+	c.must(err)
+	restored := single.start(settings)
+	single.exchange(restored, 1, round)
+	restored.stop()
+}
+
 // TestWorkersAsBrokers has a single server, so that the cluster can be left without a leader for as long as the test needs.
 func TestWorkersAsBrokers(t *testing.T) {
 	t.Parallel()
@@ -120,6 +153,11 @@ func TestWorkersAsBrokers(t *testing.T) {
 		t.Fatal("the streams have spread without the command")
 	}
 
+	c.announceFormat(worker, streamlog.BlobFormat)
+	if _, err := server.client.SpreadStreams(t.Context()); err == nil {
+		t.Fatal("the streams have spread beside an agent of an earlier release")
+	}
+	c.announceFormat(worker, streamlog.Format)
 	_, err := server.client.SpreadStreams(t.Context())
 	c.must(err)
 	c.awaitLeaders("a b c s")
@@ -140,10 +178,17 @@ func TestWorkersAsBrokers(t *testing.T) {
 	c.exchange(worker, 1, 3)
 	home, _ := worker.streams.homeOf(brokerID("a"))
 	log := worker.streams.localLog(home)
+	c.restoreLocally(server, 4)
 	c.stopFirst()
+	written := make(chan error, 1) // A new file needs the catalog, so it has to wait for the next leader.
+	served := c.servers[1].streams.servedShards()
+	go func() {
+		written <- journal.WriteFile(served[0].Replicas, "probe", &journal.Entry{Metadata: []byte("probe")})
+	}()
 	c.exchange(worker, 4, 4) // The first records are in the root.
 
 	c.servers = slices.Insert(c.servers, 0, c.start(settings))
+	c.must(<-written)
 	c.addWorker("d")
 	c.eventually(func(*client.Client) error {
 		if _, ok := worker.streams.homeOf(brokerID("d")); !ok {

@@ -20,20 +20,24 @@ const (
 	brokersHint = "try again in a moment; weir stream status shows the brokers"
 )
 
-// statuses returns the offsets of partitions, with one call to each leader. The errors are those of the API.
-func (s *Service) statuses(ctx context.Context, timeout time.Duration, of []streamlog.Partition) []streamlog.PartitionStatus {
-	var all []streamlog.PartitionStatus
-	if s.local || !s.Log.Spread() {
-		all = make([]streamlog.PartitionStatus, len(of))
-		for i, p := range of {
-			all[i] = s.Log.LocalStatus(p)
-			all[i].Err = apiError(all[i].Err)
-		}
-		return all
+// offsetsOf is like statuses, but may omit the sizes, which are too expensive for each poll of a reader.
+func (s *Service) offsetsOf(ctx context.Context, of []streamlog.Partition) []streamlog.PartitionStatus {
+	if !s.local && s.Log.Spread() {
+		return s.statuses(ctx, partialTimeout, of)
 	}
+	all := make([]streamlog.PartitionStatus, len(of))
+	for i, p := range of {
+		offsets, stable, err := s.Log.LocalRange(p)
+		all[i] = streamlog.PartitionStatus{Range: offsets, Stable: stable, Err: apiError(err)}
+	}
+	return all
+}
+
+// statuses returns the offsets and sizes of partitions, with one call to each leader. The errors are those of the API.
+func (s *Service) statuses(ctx context.Context, timeout time.Duration, of []streamlog.Partition) []streamlog.PartitionStatus {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	all = s.Log.Describe(ctx, of)
+	all := s.Log.Describe(ctx, of)
 	for i, p := range of {
 		if all[i].Err == nil {
 			continue

@@ -48,7 +48,7 @@ type partitionEnds map[streamlog.Partition]streamlog.PartitionStatus
 // endsOf omits the partitions that have been deleted.
 func (s *Service) endsOf(partitions []streamlog.Partition) partitionEnds {
 	ends := partitionEnds{}
-	for i, status := range s.statuses(context.Background(), partialTimeout, partitions) {
+	for i, status := range s.offsetsOf(context.Background(), partitions) {
 		if status.Err == nil || isUnavailable(status.Err) {
 			ends[partitions[i]] = status
 		}

@@ -61,7 +61,7 @@ func (s *Service) Await(ctx context.Context, name string, request streams.Fetch)
 
 // prefetchFirst reports whether a partition has records, and waits until the first of them can be read at once.
 func (s *Service) prefetchFirst(ctx context.Context, partitions []streamlog.Partition, from []streams.Position) (ready bool, _ error) {
-	statuses := s.statuses(ctx, partialTimeout, partitions)
+	statuses := s.offsetsOf(ctx, partitions)
 	offline, err := checkOffsets(partitions[0].Stream, from, statuses)
 	if err != nil || offline != nil && s.local { // A broker's client must learn of a move at once.
 		return false, cmp.Or(err, offline)
@@ -156,7 +156,7 @@ func (s *Service) readSplits(ctx context.Context, dst []byte, part *shardRead) (
 	}
 	reader := s.newReader()
 	defer reader.Close()
-	for i, status := range s.statuses(ctx, partialTimeout, partitions) {
+	for i, status := range s.offsetsOf(ctx, partitions) {
 		split := part.Splits[i]
 		if split.End < 0 && caughtUp(status, split.Start) {
 			continue

@@ -68,7 +68,7 @@ func (s *Service) Fetch(name string, request streams.Fetch) (streams.Fetched, er
 	if err != nil {
 		return out, err
 	}
-	statuses := s.statuses(context.Background(), partialTimeout, partitions)
+	statuses := s.offsetsOf(context.Background(), partitions)
 	offline, err := checkOffsets(name, request.From, statuses)
 	if err != nil {
 		return out, err

@@ -287,10 +287,12 @@ const receiptMethod Method[receiptRequest, receipt] = "receipt"
 
 type receiptRequest struct{ Commit uint64 }
 
+var errNoReceipt = errors.New("the broker no longer knows the offsets of the records")
+
 func (l *Log) findReceipt(_ context.Context, q receiptRequest) (r receipt, err error) {
 	l.inspect(func(s *state) { r = s.staging.appended.find(q.Commit) })
 	if len(r.Starts) == 0 {
-		err = errors.New("the broker no longer knows the offsets of the records")
+		err = errNoReceipt
 	}
 	return r, err
 }

@@ -120,6 +120,20 @@ func (all *receipts) add(r receipt) {
 	}
 }
 
+// latest returns the number of the latest receipt, or 0.
+func (all *receipts) latest() uint64 {
+	if len(all.list) == 0 {
+		return 0
+	}
+	return all.list[len(all.list)-1].Number
+}
+
+// hasAllAfter reports whether no receipt has been forgotten that was added after a result of latest. Forgetting one leaves
+// a weight of at least about MaxPartitions.
+func (all *receipts) hasAllAfter(number uint64) bool {
+	return all.weight < MaxPartitions/2 || slices.ContainsFunc(all.list, func(r receipt) bool { return r.Number == number })
+}
+
 // find merges the receipts with a number, of which there are several if a move has divided an order.
 func (all *receipts) find(number uint64) receipt {
 	merged := receipt{number, map[int32]int64{}, map[int32]int64{}}

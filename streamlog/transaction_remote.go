@@ -38,6 +38,8 @@ const (
 	endCommitPrefix = "end commit "
 )
 
+var errTooManyCommits = fmt.Errorf("%w: %d commits are in progress; send fewer and larger requests", ErrUnavailable, maxUndecided)
+
 func openCommitTag(number uint64) string { return "open commit " + strconv.FormatUint(number, 10) }
 
 // endCommitTag also lists the streams whose markers a commit changes, each between spaces.
@@ -54,7 +56,7 @@ func (a *commitAttempt) shards() []Shard { return slices.Sorted(maps.Keys(a.remo
 // registerCommitLocked numbers an attempt, and sends its orders open.
 func (l *Log) registerCommitLocked(a *commitAttempt) error {
 	if len(l.mu.staging.undecided) >= maxUndecided {
-		return fmt.Errorf("%w: %d commits are in progress; send fewer and larger requests", ErrUnavailable, maxUndecided)
+		return errTooManyCommits
 	}
 	shards := a.shards()
 	for _, shard := range shards {

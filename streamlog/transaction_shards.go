@@ -102,6 +102,9 @@ func (t *Transaction) run(ctx context.Context) error {
 
 func (a *commitAttempt) try(ctx context.Context) error {
 	l := a.log
+	if done, err := a.appendDirectly(ctx); done {
+		return err
+	}
 	held, err := a.findUploads(ctx)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 )
 
 // txnOrder is an order about a producer's transaction, a commit or a version. One field is set.
@@ -25,13 +26,15 @@ type stagingShell struct {
 	// opened is closed and replaced when a transaction has been admitted.
 	opened  chan struct{}
 	uploads uploadTable
+	// tickets has the time at which each unused [ticket] was issued.
+	tickets map[uint64]time.Time
 }
 
 // startStaging also aborts the commits that were undecided when the root was last open.
 func (l *Log) startStaging() {
 	l.inspect(func(s *state) {
 		l.mu.staging = stagingShell{
-			last: s.staging.last, undecided: map[uint64]*commitAttempt{}, opened: make(chan struct{}),
+			last: s.staging.last, undecided: map[uint64]*commitAttempt{}, opened: make(chan struct{}), tickets: map[uint64]time.Time{},
 			uploads: uploadTable{byKey: map[uploadKey]*sinkUpload{}, added: make(chan struct{}, 1)},
 		}
 		for _, number := range slices.Sorted(maps.Keys(s.staging.undecided)) {
@@ -42,6 +45,9 @@ func (l *Log) startStaging() {
 	uploadsMethod.Handle(l, l.describeUploads)
 	stageMethod.Handle(l, l.stage)
 	receiptMethod.Handle(l, l.findReceipt)
+	reserveMethod.Handle(l, l.reserveTicket)
+	directMethod.Handle(l, l.appendWithTicket)
+	revokeMethod.Handle(l, l.revokeTicket)
 	splitsMethod.Handle(l, l.pinnedSplits)
 	renewMethod.Handle(l, l.renewForShard)
 	l.goroutines.Go(func() { l.runUploadExpiry(l.ctx) })

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/weirflow/weir/internal/base/retry"
 )
 
@@ -252,17 +254,29 @@ func (l *Log) serveDescriptions(ctx context.Context, q describeRequest) ([]descr
 	if q.FirstAt == nil {
 		return all, nil
 	}
-	r := l.newBackgroundReader() // Each partition may need a block from the bucket.
+	searches, ctx := errgroup.WithContext(ctx)
+	searches.SetLimit(maxSearches)
+	for i := range all {
+		searches.Go(func() error { return l.findFirstAt(ctx, names[i], *q.FirstAt, &all[i]) })
+	}
+	return all, searches.Wait()
+}
+
+// maxSearches is the number of partitions that a request searches at once, because each may wait for the bucket.
+const maxSearches = 8
+
+func (l *Log) findFirstAt(ctx context.Context, in Partition, t int64, d *description) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	r := l.NewReader()
 	defer r.Close()
 	r.Local = true
-	for i := range all {
-		found, err := r.FirstAt(names[i], *q.FirstAt)
-		all[i].Found = &found
-		if errors.Is(err, ErrNotLeader) || errors.Is(err, ErrNotFound) {
-			all[i].Leads = false
-		} else if err := cmp.Or(err, ctx.Err()); err != nil {
-			return nil, err
-		}
+	found, err := r.FirstAt(in, t)
+	d.Found = &found
+	if errors.Is(err, ErrNotLeader) || errors.Is(err, ErrNotFound) {
+		d.Leads = false
+		return nil
 	}
-	return all, nil
+	return err
 }

@@ -121,7 +121,7 @@ type Log struct {
 
 		// pending collects operations while the writer writes the entry before it.
 		pending, writing *groupCommit
-		// defining is the latest entry that changes a definition, the placement or a copied value, such as a hold.
+		// defining is the latest entry that changes a definition, the placement, or a value for which [Namespace.defines] holds.
 		defining *Commit
 		// failure is set while the journal cannot be written.
 		failure error

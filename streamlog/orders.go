@@ -132,11 +132,16 @@ func (c *command) isCopied() bool {
 
 // decideLocked queues a command of the root that all shards must apply, and the orders that copy it.
 func (l *Log) decideLocked(c *command) *Commit {
-	l.mu.defining = l.queueLocked(c)
-	if !l.mu.state.spread() {
-		return l.mu.defining
-	}
+	commit := l.queueLocked(c)
 	o := &order{Copy: []*command{c}}
+	if c.Values == nil || c.Values.Namespace.defines() {
+		l.mu.defining = commit
+	} else {
+		l.trackCopyLocked(o)
+	}
+	if !l.mu.state.spread() {
+		return commit
+	}
 	if c.Define != nil {
 		if dealt := l.dealLocked(c.Define); dealt != nil {
 			assign := &command{Shards: &shardsChange{Assign: dealt}}
@@ -147,7 +152,7 @@ func (l *Log) decideLocked(c *command) *Commit {
 	if c.Delete != 0 {
 		l.abandonMovesLocked(c.Delete)
 	}
-	commit := l.changeQueuesLocked(l.mu.queues.Broadcast(encodeMessage(o), l.queueLimitLocked()))
+	l.changeQueuesLocked(l.mu.queues.Broadcast(encodeMessage(o), l.queueLimitLocked()))
 	for shard, to := range l.mu.shards.links {
 		if shard != Root {
 			to.lastCopy = l.mu.queues.Status(shard).Last

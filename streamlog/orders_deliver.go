@@ -170,6 +170,9 @@ func (l *Log) queueSync(ctx context.Context, to *link) error {
 	}
 	body := encodeMessage(&order{Sync: l.syncCommandsLocked()})
 	commit := l.changeQueuesLocked(&queuesChange{Fresh: []Shard{to.shard}, Body: body, To: []recipient{{Shard: to.shard}}})
+	for _, body := range l.mu.shards.copying {
+		l.changeQueuesLocked(&queuesChange{Body: body, To: []recipient{{Shard: to.shard}}})
+	}
 	to.lastCopy = l.mu.queues.Status(to.shard).Last
 	return l.awaitLocked(ctx, commit)
 }

@@ -36,6 +36,8 @@ type shardShell struct {
 	links map[Shard]*link
 	// rerouted has the targets of the moves whose ends are in flight.
 	rerouted map[partitionID]Shard
+	// copying has the orders for the copied values in flight. They follow the state when a stale shard receives that.
+	copying [][]byte
 	// awaited has the tags for whose orders somebody waits.
 	awaited map[string]*Commit
 }

@@ -1,6 +1,7 @@
 package streamlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,6 +118,9 @@ func (l *Log) join(ctx context.Context, q joinRequest) (struct{}, error) {
 		l.orderOpenLocked(admission{q.By.Name, q.By.ProducerEpoch}, known)
 		return c, nil
 	})
+	if err != nil { // A refusal ends the producer, which may have its epoch or its transaction from a later root.
+		err = cmp.Or(l.confirmLeader(ctx), err)
+	}
 	return struct{}{}, err
 }
 

@@ -11,6 +11,22 @@ var copiedNamespaces = []Namespace{
 
 func (in Namespace) copied() bool { return slices.Contains(copiedNamespaces, in) }
 
+// defines reports whether the log's own decisions depend on a copied namespace, and so wait for its changes. If they waited
+// for the others too, clients that keep a change in flight would hold them up for ever.
+func (in Namespace) defines() bool {
+	return in == storedDefaults || in == storedHolds || in == exportedOffsets
+}
+
+// trackCopyLocked keeps an order until the pending entry, which has its values, is applied.
+func (l *Log) trackCopyLocked(o *order) {
+	shards := &l.mu.shards
+	shards.copying = append(shards.copying, encodeMessage(o))
+	l.mu.pending.applied = append(l.mu.pending.applied, func(*state) {
+		shards.copying[0] = nil
+		shards.copying = shards.copying[1:]
+	})
+}
+
 // ValuesVersion returns a number that grows with each change of a namespace while the log is open.
 func (l *Log) ValuesVersion(in Namespace) (version int) {
 	l.inspect(func(s *state) { version = s.valueChanges[in] })

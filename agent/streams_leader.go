@@ -65,7 +65,7 @@ func (s *streams) openReplicas(ctx context.Context, resign context.CancelCauseFu
 // replicaNodes returns the agents that store replicas. All brokers use the leader's list, so that they agree on the placement.
 func (s *streams) replicaNodes() (nodes []replica.Node) {
 	if t := s.table.Load(); s.agent.raft == nil || s.controller.Load() == nil && t.Disks != nil {
-		return slices.Clone(t.Disks)
+		return withUnlistedDisks(t.Disks, s.agent.members())
 	}
 	v := s.agent.raft.Registry().View()
 	owners := map[api.NodeID]bool{s.agent.node.ID: true}
@@ -76,7 +76,7 @@ func (s *streams) replicaNodes() (nodes []replica.Node) {
 		if m.Streams.Replica == "" {
 			continue
 		}
-		n := replica.Node{ID: string(m.Node.ID), Name: m.Node.Name, Zone: m.Node.Zone, Address: m.Streams.Replica, Down: m.Status != gossip.Alive}
+		n := diskOf(m)
 		n.Writes = owners[m.Node.ID]
 		if known := v.Node(m.Node.ID); known != nil {
 			n.Draining = known.Drain || known.Status == api.NodeDraining || known.Status == api.NodeDrained
@@ -86,6 +86,25 @@ func (s *streams) replicaNodes() (nodes []replica.Node) {
 	nodes = withRetiredReplicaNodes(nodes, v)
 	slices.SortFunc(nodes, func(a, b replica.Node) int { return cmp.Compare(a.ID, b.ID) })
 	return nodes
+}
+
+func diskOf(m gossip.Member) replica.Node {
+	return replica.Node{ID: string(m.Node.ID), Name: m.Node.Name, Zone: m.Node.Zone, Address: m.Streams.Replica, Down: m.Status != gossip.Alive}
+}
+
+// withUnlistedDisks adds the live members of which a leader that has just started may not have heard yet.
+func withUnlistedDisks(disks []replica.Node, members []gossip.Member) []replica.Node {
+	listed := map[string]bool{}
+	for _, disk := range disks {
+		listed[disk.ID] = true
+	}
+	disks = slices.Clone(disks)
+	for _, m := range members {
+		if m.Streams.Replica != "" && m.Status == gossip.Alive && !listed[string(m.Node.ID)] {
+			disks = append(disks, diskOf(m))
+		}
+	}
+	return disks
 }
 
 // misconfigured returns the live servers that would not find the streams if they became the leader.

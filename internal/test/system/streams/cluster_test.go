@@ -164,13 +164,16 @@ func TestSkipBadRecords(t *testing.T) {
 	a.contains(a.cli("stream", "consume", "o"), `{"n":3}`)
 }
 
-// With bucket-only storage, a cluster that has nothing of the old one continues its streams.
+// With bucket-only storage, a cluster that has nothing of the old one continues its streams, even with fewer brokers.
 func TestBucketOutlivesCluster(t *testing.T) {
 	settings := map[string]any{"storage": "bucket", "bucket": newS3(t).Location("bucket/streams")}
-	old := startWith(t, false, settings)
+	old := startCluster(t, localcluster.Options{Servers: 3, Streams: settings})
+	old.must(old.AwaitBrokers(old.ctx))
 	old.awaitReplicas()
 	old.run("kept\n", "kcat", "-b", old.kafka, "-P", "-t", "t")
-	old.must(old.Nodes()[0].Kill())
+	for _, n := range old.Nodes() {
+		old.must(n.Kill())
+	}
 	a := startWith(t, false, settings)
 	a.contains(a.cli("stream", "consume", "t"), "kept")
 }

@@ -5,6 +5,7 @@ package upgrade
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -40,6 +41,8 @@ func TestVersions(t *testing.T) {
 			}
 			if r.hasStorage() {
 				parallel("rolling storage", rollStorage)
+				parallel("spread replicas", func(t *testing.T, old, now version) { spreadAll(t, old, now, map[string]any{"storage": "replicated"}) })
+				parallel("spread bucket", func(t *testing.T, old, now version) { spreadAll(t, old, now, maps.Clone(bucketOnly)) })
 				parallel("replicate", func(t *testing.T, old, now version) { onEachServer(t, old, now, database.resumeReplication) })
 			}
 		})

@@ -93,7 +93,7 @@ func (s *site) awaitStreams() {
 		if err != nil {
 			return err
 		}
-		if status.UnderReplicated > 0 {
+		if status.UnderReplicated > 0 || status.OfflinePartitions > 0 {
 			return fmt.Errorf("the status of the streams is %+v", status)
 		}
 		_, err = s.Run(s.ctx, "stream", "list")

@@ -23,12 +23,12 @@ import (
 )
 
 // rollStorage upgrades three servers with replicated streams and materialized views, while clients write to both. When
-// two servers are upgraded and one of them has led, it rolls them back, and then upgrades all. Finally, it moves the
-// databases from their shared directory to weir://, and kills the leader.
+// two servers are upgraded and one of them has led, it rolls them back, and then upgrades all. Finally, it spreads
+// the streams, moves the databases from their shared directory to weir://, and kills the leader.
 func rollStorage(t *testing.T, old, now version) {
 	s := newSite(t, old.weir)
 	d := s.startDatabase(localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}})
-	for _, name := range []string{"numbers", "copied", "payments", "retries"} {
+	for _, name := range rolledStreams {
 		s.createStream(name, 2, nil)
 	}
 	for _, statement := range []string{
@@ -43,6 +43,7 @@ func rollStorage(t *testing.T, old, now version) {
 	} {
 		d.exec(statement)
 	}
+	s.writeUntouched()
 	s.createProducer()
 	s.expect(committedRecords, s.sendBatch(0))
 	open := s.begin("spans the upgrade", 1)
@@ -80,6 +81,7 @@ func rollStorage(t *testing.T, old, now version) {
 	if useClusterStorage() == nil {
 		t.Error("a job has used weir:// although a server could not read it")
 	}
+	s.checkCannotSpread()
 	s.begin("aborted", 2).abort()
 	s.connect("weir").verifyViews()
 	for _, n := range servers[:2] {
@@ -89,6 +91,8 @@ func rollStorage(t *testing.T, old, now version) {
 	for _, n := range servers {
 		replace(n, now)
 	}
+	s.spread(now, rolledStreams...)
+	l.awaitProgress()
 	s.eventually(useClusterStorage)
 	s.must(s.AwaitRedundancy(s.ctx))
 	move := s.CLI(s.ctx, "storage", "move", "--databases", "weir://")
@@ -112,6 +116,7 @@ func rollStorage(t *testing.T, old, now version) {
 		t.Errorf("the retry of the batch at offset 0 was appended at offset %d", retried.Offset)
 	}
 	l.check()
+	s.checkNotConverted()
 }
 
 // load writes increasing numbers to the stream numbers and to the table inserted.
@@ -220,7 +225,7 @@ func (l *load) check() {
 	l.t.Logf("%d records and %d rows are acknowledged, and %d rows have failed", len(l.records), len(l.acknowledged), len(l.failed))
 	l.expect(committedRecords, l.records)
 	got := Results{}
-	l.readRecords(got, "numbers", "payments", "retries")
+	l.readRecords(got, "numbers", "payments", "retries", "untouched")
 	l.readOffsets(got, "billing")
 	l.must(l.compare(got, committedRecords, abortedRecords, groupOffsets))
 

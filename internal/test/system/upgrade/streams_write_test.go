@@ -260,14 +260,20 @@ func (s *site) sendBatch(sequence int) []*kgo.Record {
 	data := batch.Build(batch.Producer{ID: int64(s.want[idempotentID]["id"]), Sequence: int32(sequence)},
 		batch.Record{Timestamp: began, Value: r.Value})
 	c := s.kafka()
-	metadata, err := kadm.NewClient(c).ListTopics(s.ctx, r.Topic)
-	s.must(err)
-	topic := metadata[r.Topic]
-	request := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
-		Topic: r.Topic, TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: data}},
-	}}}
-	response, err := request.RequestWith(s.ctx, c.Broker(int(topic.Partitions[0].Leader)))
-	s.must(err)
+	var response *kmsg.ProduceResponse
+	s.eventually(func() error { // The partition may be moving.
+		metadata, err := kadm.NewClient(c).ListTopics(s.ctx, r.Topic)
+		s.must(err)
+		topic := metadata[r.Topic]
+		request := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+			Topic: r.Topic, TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: data}},
+		}}}
+		response, err = request.RequestWith(s.ctx, c.Broker(int(topic.Partitions[0].Leader)))
+		if err == nil && response.Topics[0].Partitions[0].ErrorCode == kerr.NotLeaderForPartition.Code {
+			return kerr.NotLeaderForPartition
+		}
+		return err
+	})
 	s.must(kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
 	r.Offset = response.Topics[0].Partitions[0].BaseOffset
 	return []*kgo.Record{r}

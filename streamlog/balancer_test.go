@@ -39,6 +39,7 @@ func TestBalancer(t *testing.T) {
 			for _, s := range c.Root().Shards() {
 				got = append(got, s.Partitions)
 			}
+			slices.Sort(got[2:]) // These shards have about the same load, so either may get a partition.
 			if !slices.Equal(got, want) {
 				t.Fatalf("the shards lead %v partitions, want %v", got, want)
 			}
@@ -70,7 +71,7 @@ func TestBalancer(t *testing.T) {
 		expectAfter(120, nil, 0, 2, 2, 2)
 		hot := slices.DeleteFunc(all, func(p Partition) bool { return c.Leader(p).Shard() != 1 })
 		expectAfter(25, hot, 0, 2, 2, 2)
-		expectAfter(20, hot, 0, 1, 3, 2)
+		expectAfter(20, hot, 0, 1, 2, 3)
 		on(c.Leader(first)).expect(first, 0, "before")
 	})
 }

@@ -86,8 +86,12 @@ func (l *Log) LocalStatus(of Partition) PartitionStatus {
 
 // Describe returns the status of each of some partitions, with one request to each of their leaders. It waits for moves.
 func (l *Log) Describe(ctx context.Context, of []Partition) []PartitionStatus {
-	all := make([]PartitionStatus, len(of))
-	for i, d := range l.askLeaders(ctx, of, describeRequest{}) {
+	return statusesOf(l.askLeaders(ctx, of, describeRequest{}))
+}
+
+func statusesOf(described []description) []PartitionStatus {
+	all := make([]PartitionStatus, len(described))
+	for i, d := range described {
 		all[i] = d.status()
 	}
 	return all
@@ -120,12 +124,14 @@ func (l *Log) FirstAtAll(ctx context.Context, of []Partition, t int64) (all []Ti
 // samplePatience is how long a sample waits for a shard, and how long later ones then leave it out.
 const samplePatience = 3 * time.Second
 
-// sampleLeaders describes the first partitions of a stream for a metric. A shard that is down delays only the first of many
+// Sample is like [Log.Describe] for a metric. A shard that is down delays only the first of many
 // calls, so that metrics remain available during a failure.
-func (l *Log) sampleLeaders(stream string, partitions int32) []description {
+func (l *Log) Sample(of []Partition) []PartitionStatus { return statusesOf(l.sampleLeaders(of)) }
+
+func (l *Log) sampleLeaders(of []Partition) []description {
 	ctx, cancel := context.WithTimeout(l.ctx, samplePatience)
 	defer cancel()
-	return l.askLeaders(ctx, partitionNames(stream, partitions), describeRequest{sample: true})
+	return l.askLeaders(ctx, of, describeRequest{sample: true})
 }
 
 // inquiry collects the descriptions of some partitions.

@@ -182,7 +182,7 @@ func (l *Log) OverdueRecords(of Stream) (records int64) {
 			}
 		}
 	})
-	for i, d := range l.sampleLeaders(of.Name, int32(len(held))) {
+	for i, d := range l.sampleLeaders(partitionNames(of.Name, int32(len(held)))) {
 		end := d.Overdue
 		if compacts {
 			end = d.End

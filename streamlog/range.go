@@ -45,7 +45,7 @@ func (l *Log) Size(of Partition) int64 { return l.Describe(l.ctx, []Partition{of
 
 // ExportLag returns the number of stable offsets that are not known to be exported, in the partitions that have a leader.
 func (l *Log) ExportLag(of Stream) (lag int64) {
-	all := l.sampleLeaders(of.Name, l.Catalog().ByID[of.ID].Partitions) // The stream may have more partitions by now.
+	all := l.Sample(partitionNames(of.Name, l.Catalog().ByID[of.ID].Partitions)) // The stream may have more partitions by now.
 	l.inspect(func(s *state) {
 		st, err := s.matching(of)
 		for i := 0; err == nil && i < min(len(all), len(st.partitions)); i++ {

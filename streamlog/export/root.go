@@ -27,7 +27,17 @@ type outcome struct {
 	Stream  streamlog.Stream
 	By      streamlog.Shard
 	Failure string
+	// Diverged means that the failure is a [streamlog.ErrConflict], after which the table must not be read as the stream's history.
+	Diverged bool
 }
+
+// reportedError is the failure of another shard's exporter.
+type reportedError struct{ *outcome }
+
+func (e reportedError) Error() string { return e.Failure }
+
+// Is implements the interface of errors.Is.
+func (e reportedError) Is(target error) bool { return e.Diverged && target == streamlog.ErrConflict }
 
 func (e *Exporter) isRoot() bool { return e.log.Shard() == streamlog.Root }
 
@@ -71,6 +81,7 @@ func (x *export) report(ctx context.Context, failure error) error {
 	o := outcome{Stream: x.stream, By: x.log.Shard()}
 	if failure != nil {
 		o.Failure = failure.Error()
+		o.Diverged = errors.Is(failure, streamlog.ErrConflict)
 	}
 	_, err := outcomeMethod.Call(ctx, x.log, streamlog.Root, o)
 	x.healthy = failure == nil && err == nil
@@ -82,7 +93,7 @@ func (e *Exporter) noteOutcome(_ context.Context, o outcome) (struct{}, error) {
 	if err == nil && o.Failure == "" {
 		e.failures.Delete(o.Stream.ID)
 	} else if err == nil {
-		e.failures.Store(o.Stream.ID, errors.New(o.Failure))
+		e.failures.Store(o.Stream.ID, reportedError{&o})
 	}
 	return struct{}{}, err
 }

@@ -61,3 +61,22 @@ func TestExportMovesWithTheFirstPartition(t *testing.T) {
 	}))
 	await("the root reports the failure", func() bool { return exporters[0].Failure(st) != nil && c.Log(1).ExportLag(st) == 9 })
 }
+
+func TestRootLearnsThatATableHasDiverged(t *testing.T) {
+	c := shardtest.New(t, 2, func(o *streamlog.Options) {
+		o.Eligible = func(shard streamlog.Shard) bool { return shard != streamlog.Root }
+	})
+	r := &rig{t: t}
+	root := Start(c.Root(), nil, slog.New(slog.DiscardHandler))
+	defer root.Close()
+	st, err := c.Root().Create(t.Context(), streamlog.Stream{Name: "s", Partitions: 1, Config: streamlog.Config{streamlog.IcebergLocation: t.TempDir()}}, false)
+	r.must(err)
+	root.Close() // Its supervisor might not know the stream yet, and would forget the failure.
+	x := &export{Exporter: &Exporter{log: c.Log(1)}, stream: st}
+	for _, failure := range []error{diverged("the table is newer"), errors.New("the bucket is down")} {
+		r.must(x.report(t.Context(), failure))
+		if got := root.Failure(st); got == nil || errors.Is(got, streamlog.ErrConflict) != errors.Is(failure, streamlog.ErrConflict) {
+			t.Errorf("the root has %#v instead of %#v", got, failure)
+		}
+	}
+}

@@ -83,17 +83,20 @@ func (s *Server) ShareProgress(name string) map[streamlog.Partition]share.Progre
 	if len(positions) == 0 {
 		return all
 	}
+	names := slices.Collect(maps.Keys(positions))
+	statuses := s.log.Sample(names) // Metrics ask for each group in turn.
+	var online []streamlog.Partition
+	for i, in := range names {
+		if statuses[i].Err == nil {
+			online = append(online, in)
+		}
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), rootPatience)
 	defer cancel()
-	names := slices.Collect(maps.Keys(positions))
-	var statuses []streamlog.PartitionStatus
-	var describing sync.WaitGroup
-	describing.Go(func() { statuses = s.log.Describe(ctx, names) })
-	unknown := s.askLeaders(ctx, name, names, positions)
+	unknown := s.askLeaders(ctx, name, online, positions)
 	for len(unknown) > 0 && retry.Sleep(ctx, leaderPoll) == nil {
 		unknown = s.askLeaders(ctx, name, unknown, positions)
 	}
-	describing.Wait()
 	for _, in := range unknown {
 		delete(positions, in)
 	}

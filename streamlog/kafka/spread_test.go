@@ -249,6 +249,24 @@ func TestSharePositionsMove(t *testing.T) {
 	c.equal([]any{c.Groups(), workerAt(4).acquire(9)}, "[[] []]")
 }
 
+func TestShareGroupsWaitOnceForAFailedShard(t *testing.T) {
+	c := startCluster(t, Options{})
+	c.spreadTopic(2)
+	healthy := streamlog.Partition{Stream: "t"}
+	offline := streamlog.Partition{Stream: "t", Index: 1}
+	c.is(c.ResetShareGroup(c.ctx, "g", map[streamlog.Partition]int64{healthy: 0, offline: 0}), nil)
+	c.stopShard(2)
+	const groups = 10
+	started := time.Now()
+	for range groups {
+		progress := c.ShareProgress("g")
+		c.equal([]any{progress[healthy].Start, progress[offline].Start}, "[0 -1]")
+	}
+	if waited := time.Since(started); waited >= groups*rootPatience {
+		t.Errorf("the progress of %d groups has taken %s", groups, waited)
+	}
+}
+
 func TestReassignment(t *testing.T) {
 	c := startCluster(t, Options{})
 	w := c.dial(3)

@@ -94,6 +94,9 @@ func (s *Service) group(name string, ends partitionEnds) (streams.Group, error) 
 		case r.Err != nil:
 			progress.Error = offlineReason(r.Err)
 			g.OfflinePartitions++
+		case shared[p].Start < 0:
+			progress.Error = "its leader has not reported the position of the group"
+			g.OfflinePartitions++
 		case len(shared) > 0:
 			progress.Lag = shared[p].Lag
 		default:

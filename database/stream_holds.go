@@ -109,7 +109,7 @@ func (h *streamHolds) watch(ctx context.Context, s *Server) error {
 		used = h.wakeSources() || list.Version != version // The last request of a dropped source may still create its hold.
 		version = list.Version
 		used = used || len(list.Offline) > 0 // Those streams may have holds to release.
-		needed := s.neededHolds() // The catalog has a source before its hold exists.
+		needed := s.neededHolds()            // The catalog has a source before its hold exists.
 		for _, hold := range list.Items {
 			own := strings.HasPrefix(hold.Name, h.prefix)
 			used = used || own

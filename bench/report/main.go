@@ -78,18 +78,27 @@ func measureAll(ctx context.Context, all []page.Section, runs int, within time.D
 	if err := lines.Encode(entry{Machine: &machine}); err != nil {
 		return fmt.Errorf("writing the results: %w", err)
 	}
-	var ours bench.Result // of the row, whose first side is Weir
+	var ours bench.Result           // of the row, whose first side is Weir
+	series := map[string]page.Run{} // by command, for the sides that measure all rounds at once
 	for i := range runs {
 		round := map[string]page.Run{} // by command: rows with the same command share one run
 		for of, side := range sides(all) {
+			measured := round
+			if side.AllRounds {
+				measured = series
+				side.Command = append(slices.Clone(side.Command), fmt.Sprint(runs))
+			}
 			command := strings.Join(side.Command, " ")
-			run, shared := round[command]
+			run, shared := measured[command]
 			if !shared {
 				if i == 0 {
 					fmt.Fprintln(os.Stderr, command)
 				}
 				run = measure(ctx, side, within)
-				round[command] = run
+				measured[command] = run
+			}
+			if side.AllRounds {
+				run.Result.Figures = ofRound(run.Result.Figures, i)
 			}
 			if ctx.Err() != nil {
 				fmt.Fprintln(os.Stderr, "interrupted; the page has what was measured")
@@ -108,6 +117,18 @@ func measureAll(ctx context.Context, all []page.Section, runs int, within time.D
 		}
 	}
 	return nil
+}
+
+// ofRound returns one round's occurrence of each figure.
+func ofRound(all []bench.Figure, round int) (figures []bench.Figure) {
+	seen := map[string]int{}
+	for _, f := range all {
+		if seen[f.What] == round {
+			figures = append(figures, f)
+		}
+		seen[f.What]++
+	}
+	return figures
 }
 
 // sides are those that have a command, each with the section and the row of its runs.

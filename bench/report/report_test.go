@@ -68,6 +68,25 @@ func TestRowsShareARunWithinARound(t *testing.T) {
 	}
 }
 
+func TestAllRoundsInOneRun(t *testing.T) {
+	dir := t.TempDir()
+	once := []string{"sh", "-ec", `mkdir "$0"; echo '{"figures":[{"what":"a","value":7},{"what":"a","value":'$1'}]}'`, filepath.Join(dir, "ran")}
+	all := []page.Section{{Name: "s", Rows: []page.Row{{Name: "a", Sides: []page.Side{{Name: "Weir", Command: once, AllRounds: true}}}}}}
+	results := filepath.Join(dir, "results")
+	if err := measureAll(t.Context(), all, 2, time.Minute, results); err != nil {
+		t.Fatal(err)
+	}
+	_, runs, err := read(results)
+	if err != nil || len(runs) != 2 {
+		t.Fatalf("there are %d runs, and the error %v", len(runs), err)
+	}
+	for i, want := range []float64{7, 2} {
+		if !slices.Equal(runs[i].Result.Figures, []bench.Figure{{What: "a", Value: want}}) {
+			t.Errorf("round %d is %+v, want the value %v", i, runs[i], want)
+		}
+	}
+}
+
 func TestDiffers(t *testing.T) {
 	ours := bench.Result{Results: 10, Check: 55}
 	for _, c := range []struct {

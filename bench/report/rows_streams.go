@@ -53,7 +53,7 @@ Kafka's memory follows from its heap of 2 GB. Every run reads its records back a
 			beside("stream-compaction", "compaction of 10 million keys", "compaction", on("compaction", "kafka")),
 			beside("stream-share", "a share group, against Kafka with fsync", "share", on("share", "kafka-fsync")),
 		},
-	}, {Name: "stream-history", Title: "The history of a stream against Kafka", Text: historyText}}
+	}, ofBrokers(), {Name: "stream-history", Title: "The history of a stream against Kafka", Text: historyText}}
 }
 
 // historyText includes its results, because a test measures them.

@@ -1,8 +1,12 @@
-//go:build unix
+//go:build linux
 
 // Command scaling runs the same work on 1, 2 and 4 agents, each in a network namespace of its own, for bench/report:
 //
 //	scaling keyed|tpch
+//
+// It also measures stream storage on up to eight brokers, for several rounds at once:
+//
+//	scaling shares|links|join|root|kafka-links|kafka-join ROUNDS
 //
 // It runs as root on Linux in the root of a checkout, uses bin/weir, and prints one line of JSON.
 package main
@@ -12,10 +16,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -42,11 +48,16 @@ func main() {
 }
 
 func run(args []string) error {
-	if len(args) != 1 || workloads[args[0]] == nil {
-		return errors.New("the argument is keyed or tpch")
-	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
+	if len(args) == 2 && streamCases[args[0]] != nil {
+		if rounds, err := strconv.Atoi(args[1]); err == nil && rounds > 0 {
+			return runSeries(ctx, args[0], rounds)
+		}
+	}
+	if len(args) != 1 || workloads[args[0]] == nil {
+		return fmt.Errorf("the arguments are keyed, or tpch, or one of %v and a number of rounds", slices.Sorted(maps.Keys(streamCases)))
+	}
 	work := workloads[args[0]]()
 	var result bench.Result
 	var baseline float64

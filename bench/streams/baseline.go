@@ -20,7 +20,7 @@ const baselineSlices = 10
 // turn, so that the load of the machine affects both alike.
 func (r *rig) baseline() error {
 	other := &rig{ctx: r.ctx, side: r.side, dir: filepath.Join(r.dir, "baseline"), stop: func() error { return nil }}
-	err := errors.Join(r.start(), other.startWeir(localcluster.Options{Binary: "bin/weir-baseline", Streams: map[string]any{}}))
+	err := errors.Join(r.start(), other.startWeir(localcluster.Options{Binary: baselineBinary, Streams: map[string]any{}}))
 	for _, batchBytes := range []int32{16_384, 1_000_000} {
 		if err == nil {
 			err = r.compareWith(other, batchBytes)
@@ -55,8 +55,8 @@ func (r *rig) compareWith(other *rig, batchBytes int32) (err error) {
 	}
 	what := fmt.Sprintf("batches of up to %d bytes: ", batchBytes)
 	deviation := math.Sqrt((squares - sum*sum/baselineSlices) / (baselineSlices - 1))
-	r.report(what+"broker CPU", total[0]/gigabytes, "s/GB")
-	r.report(what+"broker CPU of the baseline", total[1]/gigabytes, "s/GB")
-	r.report(what+"standard error of the difference", deviation*math.Sqrt(baselineSlices)/gigabytes, "s/GB")
+	r.report(what+"broker CPU", total[0]/gigabytes(), "s/GB")
+	r.report(what+"broker CPU of the baseline", total[1]/gigabytes(), "s/GB")
+	r.report(what+"standard error of the difference", deviation*math.Sqrt(baselineSlices)/gigabytes(), "s/GB")
 	return errors.Join(r.consume(topic), other.consume(topic))
 }

@@ -15,12 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const (
-	// recordSize includes the key of 8 bytes.
-	recordSize = 1000
-	records    = 500_000
-	gigabytes  = records * recordSize / 1e9
-)
+// recordSize includes the key of 8 bytes.
+const recordSize = 1000
+
+// records is the number of records in a topic. Only the flag of compare changes it.
+var records = 500_000
+
+func gigabytes() float64 { return float64(records) * recordSize / 1e9 }
 
 var value = []byte(strings.Repeat(rand.Text(), 40))[:recordSize-8]
 

@@ -5,7 +5,9 @@
 //	streams CASE [weir|kafka|kafka-fsync|disk]
 //
 // It runs in the root of a checkout, uses bin/weir, keeps its data in .cache, and prints one line of JSON. The case baseline
-// compares bin/weir with bin/weir-baseline, which is a build of another revision.
+// compares bin/weir with bin/weir-baseline, which is a build of another revision. This form prints such a comparison for any cases:
+//
+//	streams compare [-rounds N] [-records N] CASE...
 package main
 
 import (
@@ -40,6 +42,7 @@ type rig struct {
 
 	ctx       context.Context
 	side, dir string
+	binary    string
 	brokers   []string
 	// pid is that of the first broker. cluster is nil for Kafka.
 	pid     int
@@ -54,21 +57,33 @@ func main() {
 	}
 }
 
-func measure(args []string) (err error) {
-	if len(args) != 2 || cases[args[0]] == nil {
-		return fmt.Errorf("the arguments are one of %v, and weir, kafka, kafka-fsync or disk", slices.Sorted(maps.Keys(cases)))
-	}
+func measure(args []string) error {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	r := &rig{ctx: ctx, side: args[1], stop: func() error { return nil }}
-	if r.dir, err = os.MkdirTemp(".cache", "streams"); err != nil {
-		return err
+	if len(args) > 1 && args[0] == "compare" {
+		return compare(ctx, args[1:])
 	}
-	err = cases[args[0]](r)
-	if err := errors.Join(err, r.stop(), os.RemoveAll(r.dir)); err != nil {
+	if len(args) != 2 {
+		return errors.New("the arguments are a case, and weir, kafka, kafka-fsync or disk")
+	}
+	r := &rig{ctx: ctx, side: args[1], binary: "bin/weir"}
+	if err := r.run(args[0]); err != nil {
 		return err
 	}
 	return json.NewEncoder(os.Stdout).Encode(r)
+}
+
+// run runs a case, and then removes its brokers and their data.
+func (r *rig) run(name string) (err error) {
+	if cases[name] == nil {
+		return fmt.Errorf("the cases are %v", slices.Sorted(maps.Keys(cases)))
+	}
+	r.stop = func() error { return nil }
+	if r.dir, err = os.MkdirTemp(".cache", "streams"); err != nil {
+		return err
+	}
+	err = cases[name](r)
+	return errors.Join(err, r.stop(), os.RemoveAll(r.dir))
 }
 
 func (r *rig) report(what string, value float64, unit string) {
@@ -94,7 +109,7 @@ func (r *rig) start(properties ...string) error {
 }
 
 func (r *rig) startWeir(o localcluster.Options) (err error) {
-	if o.Binary, err = filepath.Abs(cmp.Or(o.Binary, "bin/weir")); err != nil {
+	if o.Binary, err = filepath.Abs(cmp.Or(o.Binary, r.binary)); err != nil {
 		return err
 	}
 	o.Dir = r.dir

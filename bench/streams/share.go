@@ -27,8 +27,8 @@ func (r *rig) share() error {
 		if err != nil {
 			return err
 		} else if round > 0 {
-			r.report("delivered and acknowledged", gigabytes*1000/wall, "MB/s")
-			r.report("broker CPU", cpu/gigabytes, "s/GB")
+			r.report("delivered and acknowledged", gigabytes()*1000/wall, "MB/s")
+			r.report("broker CPU", cpu/gigabytes(), "s/GB")
 		}
 	}
 	return nil

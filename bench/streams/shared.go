@@ -78,7 +78,15 @@ func (r *rig) failOver(what string, fault syscall.Signal, write func(int) error)
 		time.Sleep(time.Second)
 		if s, err := r.cluster.Client(token.Read).StreamStatus(r.ctx); err == nil && s.UnderReplicated == 0 {
 			leader = r.cluster.Node(s.Leader)
+			if s.Spread { // In the worst case, the partition and the root fail together.
+				if _, err := r.cluster.Run(r.ctx, "stream", "reassign", "single", "--to", s.Leader); err != nil {
+					return err
+				}
+			}
 		}
+	}
+	if err := write(0); err != nil {
+		return err
 	}
 	started, err := time.Now(), leader.Signal(fault)
 	time.Sleep(20 * time.Millisecond) // the signal must arrive before the write

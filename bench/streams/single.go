@@ -38,8 +38,8 @@ func (r *rig) throughput() error {
 			_, consuming, err = r.timed(func() error { return r.consume(topic) })
 		}
 		if round > 0 {
-			r.report(fmt.Sprintf("%d-partition topic: produced", partitions), gigabytes*1000/wall, "MB/s")
-			r.report(fmt.Sprintf("%d-partition topic: broker CPU to produce and consume", partitions), (producing+consuming)/gigabytes, "s/GB")
+			r.report(fmt.Sprintf("%d-partition topic: produced", partitions), gigabytes()*1000/wall, "MB/s")
+			r.report(fmt.Sprintf("%d-partition topic: broker CPU to produce and consume", partitions), (producing+consuming)/gigabytes(), "s/GB")
 		}
 	}
 	return err
@@ -60,8 +60,8 @@ func (r *rig) scan() error {
 			return err
 		}
 		if round > 0 {
-			r.report("read", gigabytes*1000/wall, "MB/s")
-			r.report("CPU of job and broker", (cpu+(bench.CPUOf(os.Getpid())-before).Seconds())/gigabytes, "s/GB")
+			r.report("read", gigabytes()*1000/wall, "MB/s")
+			r.report("CPU of job and broker", (cpu+(bench.CPUOf(os.Getpid())-before).Seconds())/gigabytes(), "s/GB")
 		}
 	}
 	return nil
@@ -112,7 +112,7 @@ func (r *rig) disk() error {
 		return err
 	})
 	wall, _, fillErr := r.fill("bulk", 1)
-	r.report("written", gigabytes*1000/wall, "MB/s")
+	r.report("written", gigabytes()*1000/wall, "MB/s")
 	return errors.Join(err, fillErr)
 }
 
@@ -133,7 +133,7 @@ func (r *rig) bareDisk() error {
 	for i := 0; i < records && err == nil; i += recordsPerSync {
 		err = write(len(data))
 	}
-	r.report("written", gigabytes*1000/time.Since(started).Seconds(), "MB/s")
+	r.report("written", gigabytes()*1000/time.Since(started).Seconds(), "MB/s")
 	return err
 }
 
@@ -153,7 +153,7 @@ func (r *rig) idle() error {
 	if err := errors.Join(node.Start(r.ctx), r.cluster.Ready(r.ctx)); err != nil {
 		return err
 	}
-	if info, err := node.Client(token.Read).Stream(r.ctx, "wide"); info.Records != records {
+	if info, err := node.Client(token.Read).Stream(r.ctx, "wide"); info.Records != int64(records) {
 		return errors.Join(fmt.Errorf("the stream has %d records", info.Records), err)
 	}
 	r.report("start after a kill", time.Since(started).Seconds()*1000, "ms")

@@ -31,8 +31,8 @@ func (r *rig) transactions() error {
 		if err != nil {
 			return err
 		} else if round > 0 {
-			r.report("transactions of 1 MB: produced", gigabytes*1000/wall, "MB/s")
-			r.report("transactions of 1 MB: broker CPU", cpu/gigabytes, "s/GB")
+			r.report("transactions of 1 MB: produced", gigabytes()*1000/wall, "MB/s")
+			r.report("transactions of 1 MB: broker CPU", cpu/gigabytes(), "s/GB")
 		}
 	}
 	c, err := r.create("single", 1, append(transactional("single"), kgo.ProducerLinger(0))...)

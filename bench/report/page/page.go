@@ -54,6 +54,9 @@ type Side struct {
 	Missing string
 	// Together indicates that Weir's command also measures this side, and reports it as the peer of each figure.
 	Together bool
+	// AllRounds indicates that the command runs only once, because its setup is slow. It gets the number of rounds as a
+	// further argument, and reports each figure that many times.
+	AllRounds bool
 	// Checkpoints is the number of checkpoints that a run must complete.
 	Checkpoints int
 }

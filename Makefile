@@ -211,10 +211,11 @@ STREAM_SEEDS     ?= 2000
 STREAM_SCHEDULES ?= 10000
 
 .PHONY: stream-model
-stream-model: ## compare stream storage with a model under STREAM_SEEDS random scripts, and simulate transactions, compaction and replication under STREAM_SCHEDULES schedules
+stream-model: ## compare stream storage with a model under STREAM_SEEDS random scripts, and simulate transactions, compaction, shards and replication under STREAM_SCHEDULES schedules
 	$(call stage,stream model,WEIR_STREAM_SEEDS=$(STREAM_SEEDS) $(gotest) -count=1 -timeout 1h -run '^TestModel$$' ./streamlog)
 	$(call stage,transactions and compaction,WEIR_STREAM_SCHEDULES=$(STREAM_SCHEDULES) $(gotest) -count=1 -timeout 1h -run '^TestSimulation$$' ./streamlog)
 	$(call stage,closed ranges,WEIR_STREAM_SCHEDULES=$$(($(STREAM_SCHEDULES) / 20 + 30)) $(gotest) -count=1 -timeout 1h -run '^TestClosedRangesAgainstModel$$' ./streamlog)
+	$(call stage,shards,WEIR_STREAM_SCHEDULES=$(STREAM_SCHEDULES) $(gotest) -count=1 -timeout 1h -run '^TestShardSimulation$$' ./streamlog)
 	$(call stage,replication,WEIR_STREAM_SCHEDULES=$(STREAM_SCHEDULES) $(gotest) -count=1 -timeout 1h -run '^TestSimulation$$' ./streamlog/replica ./streamlog/bucketstore)
 
 TERABYTES  ?= 1000

@@ -19,10 +19,9 @@ type link struct {
 	silent bool
 	// lastCopy is the number of the order with the latest broadcast.
 	lastCopy uint64
-	// report is the latest one. complete means that it or an earlier one has listed all partitions.
+	// report is the latest one.
 	report   shardReport
 	reported time.Time
-	complete bool
 }
 
 // deliverMethod returns when the orders are durable in the shard. A repetition has no further effect.

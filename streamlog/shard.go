@@ -56,7 +56,7 @@ func (l *Log) loadShards() {
 func (l *Log) publishStateLocked() {
 	s := l.mu.state
 	l.spread.Store(s.spread())
-	l.changes.Store(int64(s.definitions + s.copiedChanges))
+	l.changes.Store(int64(s.definitions))
 }
 
 // checkShard refuses files that the options do not fit.
@@ -95,7 +95,7 @@ func (l *Log) Shard() Shard { return l.o.Shard }
 // Spread reports whether there is more than one shard.
 func (l *Log) Spread() bool { return l.spread.Load() }
 
-// Changes returns a number that grows whenever a stream's definition, a leader or a copied value changes. It takes no lock.
+// Changes returns a number that grows whenever a stream's definition or a leader changes. It takes no lock.
 func (l *Log) Changes() int64 { return l.changes.Load() }
 
 // AddShard makes the root use another shard, as soon as that has received the definitions. From the first call on, the

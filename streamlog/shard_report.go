@@ -35,10 +35,6 @@ type partitionTraffic struct {
 	writeBytes, writes int64
 	// readBytes and reads need no lock.
 	readBytes, reads atomic.Int64
-	// offsets, size and compactions are those of the latest report that this log has sent or received.
-	offsets     Range
-	size        int64
-	compactions int
 }
 
 func (t *partitionTraffic) countWrite(bytes int64) {
@@ -97,31 +93,23 @@ type shardReport struct {
 	Sequence               uint64
 	Usage                  shardUsage
 	DiskBytes, BucketBytes int64
-	// Partitions has those that were used or have changed or, if Complete is set, all that the shard leads.
+	// Partitions has those that were used.
 	Partitions []partitionReport
-	Complete   bool
 }
 
 type partitionReport struct {
-	ID      partitionID
-	Offsets Range
-	Size    int64
-	Load    Load
+	ID   partitionID
+	Load Load
 }
 
-type reportReply struct {
-	Total shardUsage
-	// Complete means that the root needs only changes.
-	Complete bool
-}
+type reportReply struct{ Total shardUsage }
 
 func (l *Log) runReports(ctx context.Context) {
-	var reply reportReply
 	var measured time.Time
 	again := l.Spread()
 	for sequence := uint64(1); again || l.awaitUse(ctx); sequence++ {
 		if sequence == 1 { // Recovery has counted the writes of earlier owners.
-			l.inspect(func(*state) { l.measureLocked(reportInterval, false) })
+			l.inspect(func(*state) { l.measureLocked(reportInterval) })
 		}
 		if sequence == 1 || !again {
 			measured = time.Now()
@@ -130,21 +118,20 @@ func (l *Log) runReports(ctx context.Context) {
 			return
 		}
 		stats := l.Stats()
-		r := shardReport{Sequence: sequence, Complete: !reply.Complete, DiskBytes: stats.DiskBytes, BucketBytes: stats.BucketBytes}
+		r := shardReport{Sequence: sequence, DiskBytes: stats.DiskBytes, BucketBytes: stats.BucketBytes}
 		l.inspect(func(s *state) {
 			r.Owner = l.ownerLocked()
 			r.Usage = shardUsage{l.ownQuotaUsedLocked(), s.ledgers.producers.Usage}.clone()
-			r.Partitions = l.measureLocked(time.Since(measured), r.Complete)
+			r.Partitions = l.measureLocked(time.Since(measured))
 		})
 		measured = time.Now()
-		var err error
-		reply, err = reportMethod.Call(ctx, l, Root, r)
+		reply, err := reportMethod.Call(ctx, l, Root, r)
 		l.inspect(func(*state) {
 			if err == nil && l.o.Shard != Root {
 				l.mu.shards.total = reply.Total
 				l.mu.shards.own = r.Usage
 			}
-			again = !reply.Complete || len(r.Partitions) > 0 || l.o.Quota > 0 && l.quotaUsedLocked() >= l.o.Quota
+			again = err != nil || len(r.Partitions) > 0 || l.o.Quota > 0 && l.quotaUsedLocked() >= l.o.Quota
 		})
 	}
 }
@@ -163,15 +150,10 @@ func (l *Log) awaitUse(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-func (l *Log) measureLocked(interval time.Duration, all bool) (reports []partitionReport) {
+func (l *Log) measureLocked(interval time.Duration) (reports []partitionReport) {
 	for p := range l.mu.state.streamPartitions() {
-		t := &p.traffic
-		load := t.take(interval)
-		offsets := Range{p.Start, p.End}
-		if !p.foreign && (all || load != Load{} || offsets != t.offsets || p.compactions != t.compactions) {
-			t.offsets = offsets
-			t.compactions = p.compactions
-			reports = append(reports, partitionReport{p.id, offsets, p.size(), load})
+		if load := p.traffic.take(interval); !p.foreign && load != (Load{}) {
+			reports = append(reports, partitionReport{p.id, load})
 		}
 	}
 	return reports
@@ -190,16 +172,9 @@ func (l *Log) reported(ctx context.Context, r shardReport) (reportReply, error) 
 		shards.total.add(r.Usage, 1)
 		from.report = r
 		from.reported = time.Now()
-		from.complete = from.complete || r.Complete
 		shards.own = shards.links[Root].report.Usage
-		for _, reported := range r.Partitions {
-			if p := l.mu.state.partition(reported.ID); p != nil && p.home.Shard == from.shard {
-				p.traffic.offsets = reported.Offsets
-				p.traffic.size = reported.Size
-			}
-		}
 	}
-	return reportReply{shards.total.clone(), from.complete}, nil
+	return reportReply{shards.total.clone()}, nil
 }
 
 func (to *link) recentPartitions() []partitionReport {
@@ -222,21 +197,6 @@ func (l *Log) Loads() map[Partition]Load {
 		}
 	})
 	return loads
-}
-
-// Reported is like [Log.Range] and [Log.Size] on the root, but sends no request: for a partition of another shard, it
-// returns what that has reported last.
-func (l *Log) Reported(of Partition) (offsets Range, size int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch _, p, err := l.mu.state.lookup(of); {
-	case err != nil:
-		return Range{}, 0
-	case p.foreign:
-		return p.traffic.offsets, p.traffic.size
-	default:
-		return Range{p.Start, p.End}, p.size()
-	}
 }
 
 // quotaUsedLocked includes the other shards.

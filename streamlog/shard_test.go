@@ -166,8 +166,8 @@ func TestShardsReportLoadAndThenIdle(t *testing.T) {
 		}
 		c.Restart(Root)
 		time.Sleep(10 * time.Second)
-		if offsets, size := c.Root().Reported(p); offsets.End != 30 || size < 30_000 || len(c.Root().Loads()) > 0 {
-			c.t.Errorf("a new root knows the offsets %v, the size %d and the loads %v", offsets, size, c.Root().Loads())
+		if s := c.Root().Shards()[1]; s.DiskBytes < 30_000 || s.Load != (Load{}) {
+			c.t.Errorf("a new root knows %+v", s)
 		}
 		time.Sleep(time.Minute)
 		var calls atomic.Int64

@@ -52,10 +52,8 @@ type state struct {
 	imposedPositions Positions
 	// positionIndex is nil until a partition moves.
 	positionIndex positionIndex
-	// valueChanges and valuesChanged are the same for each namespace. copiedChanges is the sum for the copied ones.
-	valueChanges  map[Namespace]int
+	// valuesChanged has the channels of [Log.ValuesChanged].
 	valuesChanged map[Namespace]chan struct{}
-	copiedChanges int
 
 	// Totals, for the limits.
 	partitions, spans, markers, aborted, activeBatches int
@@ -128,7 +126,7 @@ func newState(active string) *state {
 		packs: map[uint64]*file{}, garbage: garbage{}, damaged: map[string]*file{},
 		sealed: map[string]*file{}, active: &file{fileInfo: fileInfo{Name: active}}, unreferenced: map[string]bool{},
 		values: map[Namespace]map[string][]byte{}, usages: map[Namespace]*tenant.Usage{}, txns: newTxnTable(), blobs: newBlobTable(),
-		shards: newShardState(), valueChanges: map[Namespace]int{}, valuesChanged: map[Namespace]chan struct{}{},
+		shards: newShardState(), valuesChanged: map[Namespace]chan struct{}{},
 	}
 }
 

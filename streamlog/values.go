@@ -101,7 +101,7 @@ func (s *state) changeValues(c *valuesChange) {
 	if s.values[c.Namespace] == nil {
 		s.values[c.Namespace] = map[string][]byte{}
 	}
-	s.countValueChange(c.Namespace)
+	s.notifyValues(c.Namespace)
 	stored := s.values[c.Namespace]
 	for key, value := range c.Put {
 		if ledger := s.ledgers.of(c.Namespace); ledger != nil {

@@ -27,12 +27,6 @@ func (l *Log) trackCopyLocked(o *order) {
 	})
 }
 
-// ValuesVersion returns a number that grows with each change of a namespace while the log is open.
-func (l *Log) ValuesVersion(in Namespace) (version int) {
-	l.inspect(func(s *state) { version = s.valueChanges[in] })
-	return version
-}
-
 // ValuesChanged returns a channel that is closed when a namespace next changes.
 func (l *Log) ValuesChanged(in Namespace) (changed <-chan struct{}) {
 	l.inspect(func(s *state) {
@@ -44,11 +38,7 @@ func (l *Log) ValuesChanged(in Namespace) (changed <-chan struct{}) {
 	return changed
 }
 
-func (s *state) countValueChange(in Namespace) {
-	s.valueChanges[in]++
-	if in.copied() {
-		s.copiedChanges++
-	}
+func (s *state) notifyValues(in Namespace) {
 	if changed := s.valuesChanged[in]; changed != nil {
 		close(changed)
 		delete(s.valuesChanged, in)

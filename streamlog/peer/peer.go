@@ -40,7 +40,7 @@ const (
 // Serve passes requests to a handler, such as [Handler], until ctx ends. The listener must authenticate them.
 func Serve(ctx context.Context, l net.Listener, handler http.Handler) error {
 	server := &http.Server{
-		Handler: handler, ReadHeaderTimeout: transferTimeout, IdleTimeout: 2 * idleTimeout, MaxHeaderBytes: 4 << 10,
+		Handler: refuseBrowsers(handler), ReadHeaderTimeout: transferTimeout, IdleTimeout: 2 * idleTimeout, MaxHeaderBytes: 4 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
@@ -48,6 +48,17 @@ func Serve(ctx context.Context, l net.Listener, handler http.Handler) error {
 		return fmt.Errorf("serving the shards of the streams: %w", err)
 	}
 	return nil
+}
+
+// refuseBrowsers protects a cluster without TLS, to whose ports any web page could otherwise post.
+func refuseBrowsers(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Origin") != "" {
+			http.Error(w, "this port is only for agents", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // Handler executes the requests of shards. The function local returns nil for a shard that is not open in this process.

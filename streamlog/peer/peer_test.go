@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -47,6 +48,13 @@ func TestCallsOverTheNetwork(t *testing.T) {
 		if _, err := echo.Send(t.Context(), client, without, nil); !errors.Is(err, streamlog.ErrUnreachable) {
 			t.Errorf("shard %d, which lacks the method or is not open, has answered %v", without, err)
 		}
+	}
+
+	page, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+*owner.Load()+"/shards/1/deliver", nil)
+	page.Header.Set("Origin", "null")
+	response, err := client.transport.RoundTrip(page)
+	if err != nil || response.Body.Close() != nil || response.StatusCode != http.StatusForbidden {
+		t.Errorf("a web page has got %v, %v", response, err)
 	}
 
 	ended := make(chan struct{})

@@ -10,7 +10,10 @@ import (
 	"github.com/weirflow/weir/internal/test/program"
 )
 
-var plants = []struct{ name, file, old, new string }{
+// plant replaces text in a file of streamlog.
+type plant struct{ name, file, old, new string }
+
+var plants = []plant{
 	{"acknowledge after one replica", "replica/write.go", "for w.countSynced(end) < quorum", "for w.countSynced(end) < 1"},
 	{"count a reply for an earlier fragment", "replica/write.go", " || r.request.Fragment != w.current.id", ""},
 	{"confirm without a sync", "replica/disk.go", "handle.SyncData(), ", ""},
@@ -63,20 +66,24 @@ var plants = []struct{ name, file, old, new string }{
 // can still be planted.
 func TestPlantedBugs(t *testing.T) {
 	for _, p := range plants {
-		t.Run(p.name, func(t *testing.T) {
-			file := filepath.Join("../..", p.file)
-			patch := overlay.Write(t, file, []string{p.old, p.new}, "")
-			if os.Getenv("WEIR_STREAM_PLANTS") == "" {
-				return
-			}
-			cmd := program.Go(t.Context(), "test", "-vet=off", "-overlay", patch, "-run", "^TestSimulation$", filepath.Dir(file))
-			cmd.Env = append([]string{"WEIR_STREAM_SCHEDULES=10000"}, os.Environ()...)
-			out, _ := cmd.CombinedOutput()
-			found := regexp.MustCompile(`(seed=\d+).*\n.*VIOLATION`).FindSubmatch(out)
-			if found == nil {
-				t.Fatalf("the bug was not found:\n%.2000s", out)
-			}
-			t.Logf("found with %s", found[1])
-		})
+		t.Run(p.name, func(t *testing.T) { p.check(t, filepath.Dir(p.file), "^TestSimulation$") })
 	}
+	for _, p := range shardPlants {
+		t.Run("shards/"+p.name, func(t *testing.T) { p.check(t, ".", "^TestShardSimulation$") })
+	}
+}
+
+func (p plant) check(t *testing.T, dir, test string) {
+	patch := overlay.Write(t, filepath.Join("../..", p.file), []string{p.old, p.new}, "")
+	if os.Getenv("WEIR_STREAM_PLANTS") == "" {
+		return
+	}
+	cmd := program.Go(t.Context(), "test", "-vet=off", "-overlay", patch, "-run", test, filepath.Join("../..", dir))
+	cmd.Env = append([]string{"WEIR_STREAM_SCHEDULES=10000"}, os.Environ()...)
+	out, _ := cmd.CombinedOutput()
+	found := regexp.MustCompile(`(seed=\d+).*\n.*VIOLATION(.*)`).FindSubmatch(out)
+	if found == nil {
+		t.Fatalf("the bug was not found:\n%.2000s", out)
+	}
+	t.Logf("found with %s%.200s", found[1], found[2])
 }

@@ -196,7 +196,7 @@ func (w *simWrite) uploadID(to Partition) string { return fmt.Sprint(w.id, to.St
 func (c *simClient) upload(w *simWrite) bool {
 	for _, to := range w.partitions {
 		_ = c.request(c.leaderOf(to), func(l *Log) error {
-			return l.Upload(l.Catalog().ByName[to.Stream], w.uploadID(to), 1, []Frame{{to.Index, w.batch(batch.NoProducer)}})
+			return l.Upload("", l.Catalog().ByName[to.Stream], w.uploadID(to), 1, []Frame{{to.Index, w.batch(batch.NoProducer)}})
 		})
 	}
 	return c.think()

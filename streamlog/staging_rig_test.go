@@ -167,7 +167,7 @@ func addEverywhere(values ...string) func(*Transaction) error {
 // upload sends a value to the leader of each partition.
 func (r *commitRig) upload(id string, sequence int64, value string) {
 	for i := range int32(3) {
-		r.must(r.leader(i).Upload(r.st, id, sequence, []Frame{{i, build(batch.NoProducer, value)}}))
+		r.must(r.leader(i).Upload("", r.st, id, sequence, []Frame{{i, build(batch.NoProducer, value)}}))
 	}
 }
 

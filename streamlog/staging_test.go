@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/tenant"
 )
 
 var stampedOnAppend = Config{"message.timestamp.type": "LogAppendTime"}
@@ -145,7 +146,7 @@ func TestUploadsBypassTheRoot(t *testing.T) {
 			for _, sequence := range []int64{1, 1, 2, 1} {
 				r.upload("u", sequence, fmt.Sprint(sequence))
 			}
-			r.fails(r.Log(1).Upload(r.st, "u", 3, []Frame{{2, build(batch.NoProducer, "x")}}), ErrNotLeader)
+			r.fails(r.Log(1).Upload("", r.st, "u", 3, []Frame{{2, build(batch.NoProducer, "x")}}), ErrNotLeader)
 			var committed *Transaction
 			r.must(r.commit(testSink, 1, func(t *Transaction) error {
 				committed = t
@@ -172,7 +173,7 @@ func (r *commitRig) expectNoUploads() {
 	for shard := range Shard(3) {
 		l := r.Log(shard)
 		l.inspect(func(*state) {
-			if all := l.mu.staging.uploads; len(all.byKey) > 0 || all.total != (uploadUsage{}) {
+			if all := l.mu.staging.uploads; len(all.byKey) > 0 || slices.ContainsFunc(all.total[:], func(u tenant.Usage) bool { return u.Total != 0 }) {
 				r.t.Errorf("shard %d has the uploads %+v", shard, all)
 			}
 		})
@@ -189,6 +190,18 @@ func TestUploadsAreBounded(t *testing.T) {
 	if want := []string{"false false", "false false", "true false", "false true"}; !slices.Equal(got, want) {
 		t.Errorf("on the disk and refused: got %q, want %q", got, want)
 	}
+}
+
+func TestTokenLeavesRoomForTheUploadsOfOthers(t *testing.T) {
+	withCommitRig(t, nil, func(o *Options) { o.testing.maxInline = 1 }, func(r *commitRig) {
+		frames := []Frame{{1, build(batch.NoProducer, "a")}}
+		var err error
+		for i := 0; i <= maxUploadFiles && err == nil; i++ {
+			err = r.Log(1).Upload("greedy", r.st, fmt.Sprint(i), 1, frames)
+		}
+		r.fails(err, ErrUnavailable)
+		r.must(r.Log(1).Upload("modest", r.st, "other", 1, frames))
+	})
 }
 
 func TestAppendRecordsAcrossShards(t *testing.T) {

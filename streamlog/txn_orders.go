@@ -35,7 +35,7 @@ func (l *Log) startStaging() {
 	l.inspect(func(s *state) {
 		l.mu.staging = stagingShell{
 			last: s.staging.last, undecided: map[uint64]*commitAttempt{}, opened: make(chan struct{}), tickets: map[uint64]time.Time{},
-			uploads: uploadTable{byKey: map[uploadKey]*sinkUpload{}, added: make(chan struct{}, 1)},
+			uploads: uploadTable{byKey: map[uploadKey]*sinkUpload{}, share: l.o.Limits.TokenShare, added: make(chan struct{}, 1)},
 		}
 		for _, number := range slices.Sorted(maps.Keys(s.staging.undecided)) {
 			l.endCommitLocked(commitEnding{Number: number}, "", s.staging.undecided[number])

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weirflow/weir/internal/base/retry"
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/tenant"
 )
 
 // An upload has the batches that one task of a sink has sent to this shard for one checkpoint, so that the commit need not
@@ -41,32 +42,41 @@ type sinkUpload struct {
 	// sequences has the latest request with batches for each partition.
 	sequences map[int32]int64
 	used      time.Time
-	charged   uploadUsage
+	// token has begun the upload, and is charged for all of it.
+	token   string
+	charged uploadUsage
 	// While a request is writing, it owns the spool, which may be nil.
 	writing *Commit
 	spool   *spool
 }
 
-type uploadUsage struct{ memory, disk, files, batches int64 }
+// The resources that uploads share.
+const (
+	uploadMemory = iota
+	uploadDisk
+	uploadFiles
+	uploadBatches
+	uploadNames
+	uploadResources
+)
 
-func (u *uploadUsage) add(other uploadUsage, sign int64) {
-	u.memory += sign * other.memory
-	u.disk += sign * other.disk
-	u.files += sign * other.files
-	u.batches += sign * other.batches
-}
+// uploadUsage has an amount of each resource.
+type uploadUsage [uploadResources]int64
 
 // uploadTable is guarded by the log's lock.
 type uploadTable struct {
 	byKey map[uploadKey]*sinkUpload
-	total uploadUsage
+	total [uploadResources]tenant.Usage
+	// share is [Limits.TokenShare].
+	share int
 	// added wakes runUploadExpiry.
 	added chan struct{}
 }
 
 // Upload validates and copies batches for partitions that this log leads, for a later [Transaction.AddUpload]. The
 // sequence number, from 1, rises with each request of the upload. A partition ignores a request that is not its latest.
-func (l *Log) Upload(to Stream, id string, sequence int64, frames []Frame) error {
+// The token, which may be empty, gets its share of the room for uploads.
+func (l *Log) Upload(token string, to Stream, id string, sequence int64, frames []Frame) error {
 	if id == "" || len(id) > maxUploadID || sequence < 1 {
 		return fmt.Errorf("%w: an upload needs an id of up to %d bytes, and a positive sequence number", batch.ErrInvalid, maxUploadID)
 	}
@@ -82,7 +92,7 @@ func (l *Log) Upload(to Stream, id string, sequence int64, frames []Frame) error
 	free := l.dir.Free()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	u, err := l.awaitUploadLocked(to, key, batches)
+	u, err := l.awaitUploadLocked(token, to, key, batches)
 	if err != nil {
 		return err
 	}
@@ -115,7 +125,7 @@ func (l *Log) Upload(to Stream, id string, sequence int64, frames []Frame) error
 }
 
 // awaitUploadLocked returns an upload that no other request is writing, and completes the partitions of the batches.
-func (l *Log) awaitUploadLocked(to Stream, key uploadKey, batches []stagedBatch) (*sinkUpload, error) {
+func (l *Log) awaitUploadLocked(token string, to Stream, key uploadKey, batches []stagedBatch) (*sinkUpload, error) {
 	u := l.mu.staging.uploads.byKey[key]
 	for u != nil && u.writing != nil && l.awaitLocked(l.ctx, u.writing) == nil {
 		u = l.mu.staging.uploads.byKey[key]
@@ -134,33 +144,47 @@ func (l *Log) awaitUploadLocked(to Stream, key uploadKey, batches []stagedBatch)
 		batches[i].to = p.id
 	}
 	if u == nil {
-		u = &sinkUpload{sequences: map[int32]int64{}}
+		u = &sinkUpload{token: token, sequences: map[int32]int64{}}
 	}
 	return u, nil
 }
 
 // admit reserves room for batches: in memory while the upload is small, and otherwise on the disk.
 func (t *uploadTable) admit(key uploadKey, u *sinkUpload, batches []stagedBatch, small, free int64) (onDisk bool, _ error) {
-	cost := uploadUsage{batches: int64(len(batches))}
+	var size int64
 	for _, b := range batches {
-		cost.memory += int64(b.size)
+		size += int64(b.size)
 	}
-	onDisk = u.charged.memory+cost.memory > small || t.total.memory+cost.memory > maxUploadMemory
+	limits := uploadUsage{uploadMemory: maxUploadMemory, uploadDisk: free / 4, uploadFiles: maxUploadFiles,
+		uploadBatches: maxTransactionBatches, uploadNames: maxSinkUploads}
+	fits := func(resource int, n int64) bool {
+		return t.total[resource].Admit(tenant.Limit{Size: limits[resource], Share: t.share}, u.token, n) == nil
+	}
+	cost := uploadUsage{uploadBatches: int64(len(batches)), uploadNames: 1 - u.charged[uploadNames]}
+	onDisk = u.charged[uploadMemory]+size > small || !fits(uploadMemory, size)
 	if onDisk {
-		cost = uploadUsage{disk: cost.memory, files: 1 - u.charged.files, batches: cost.batches}
+		cost[uploadDisk] = size
+		cost[uploadFiles] = 1 - u.charged[uploadFiles]
+	} else {
+		cost[uploadMemory] = size
 	}
-	next := t.total
-	next.add(cost, 1)
-	if onDisk && next.disk > free/4 || next.files > maxUploadFiles || next.batches > maxTransactionBatches ||
-		t.byKey[key] == nil && len(t.byKey) >= maxSinkUploads {
-		return false, fmt.Errorf("%w: this broker has no room for more uploads; send the batches with the commit", ErrUnavailable)
+	for resource, n := range cost {
+		if !fits(resource, n) {
+			return false, fmt.Errorf("%w: this broker has no room for more uploads of the token; send the batches with the commit", ErrUnavailable)
+		}
 	}
-	t.total = next
+	t.charge(u, cost, 1)
 	t.byKey[key] = u
-	u.charged.add(cost, 1)
 	u.used = time.Now()
 	signal(t.added)
 	return onDisk, nil
+}
+
+func (t *uploadTable) charge(u *sinkUpload, cost uploadUsage, sign int64) {
+	for resource, n := range cost {
+		t.total[resource].Add(u.token, sign*n)
+		u.charged[resource] += sign * n
+	}
 }
 
 // keep makes batches independent of the memory of their request.
@@ -189,7 +213,7 @@ func (l *Log) discardUploads(keys []uploadKey) {
 		for _, key := range keys {
 			if u := t.byKey[key]; u != nil {
 				delete(t.byKey, key)
-				t.total.add(u.charged, -1)
+				t.charge(u, u.charged, -1)
 				if u.writing == nil {
 					spools = append(spools, u.spool)
 				}

@@ -24,7 +24,7 @@ type Broker interface {
 	// Await and Read are like those of [Streams], but fail unless the shard leads the partitions.
 	Await(ctx context.Context, shard int32, name string, r streams.Fetch) error
 	Read(ctx context.Context, shard int32, dst []byte, name string, r streams.Read) ([]byte, error)
-	Upload(shard int32, name string, u streams.Upload, frames []byte) error
+	Upload(token string, shard int32, name string, u streams.Upload, frames []byte) error
 }
 
 // SpreadStreams is implemented by [Streams] whose partitions may have different leaders.
@@ -152,5 +152,5 @@ func uploadBatches(s brokerShard, c *call) (any, error) {
 	if _, err := io.ReadFull(body, *frames); err != nil {
 		return nil, api.Errorf(api.CodeUnavailable, "receiving the records: %v", err)
 	}
-	return api.Done{Message: "received"}, s.broker.Upload(s.number, c.about, request, *frames)
+	return api.Done{Message: "received"}, s.broker.Upload(c.who.Name, s.number, c.about, request, *frames)
 }

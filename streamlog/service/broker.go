@@ -95,8 +95,8 @@ func (b *Broker) Read(ctx context.Context, shard int32, dst []byte, name string,
 	return s.Read(ctx, dst, name, request)
 }
 
-// Upload copies frames for a later commit.
-func (b *Broker) Upload(shard int32, name string, request streams.Upload, data []byte) error {
+// Upload copies frames for a later commit, and charges them to a token.
+func (b *Broker) Upload(token string, shard int32, name string, request streams.Upload, data []byte) error {
 	s, err := b.shard(shard)
 	if err != nil {
 		return err
@@ -117,5 +117,5 @@ func (b *Broker) Upload(shard int32, name string, request streams.Upload, data [
 	if len(data) > 0 {
 		return api.Errorf(api.CodeInvalid, "frame %d has no batch, or exceeds the request", len(frames)+1)
 	}
-	return apiError(s.Log.Upload(st, request.Name, request.Sequence, frames))
+	return apiError(s.Log.Upload(token, st, request.Name, request.Sequence, frames))
 }

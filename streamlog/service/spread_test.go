@@ -150,7 +150,7 @@ func TestBrokerServesOnlyItsPartitions(t *testing.T) {
 	frame := must(b.Read(t.Context(), 1, nil, "s", streams.Read{Splits: readFrom(0).Splits[1:2]})) // Its index is 0.
 	var refused []any
 	for _, data := range [][]byte{frame, frame[:5], frame[:len(frame)-1], make([]byte, 64)} {
-		refused = append(refused, codeOf(0, b.Upload(1, "s", streams.Upload{Name: "u", Sequence: 1}, data)))
+		refused = append(refused, codeOf(0, b.Upload("", 1, "s", streams.Upload{Name: "u", Sequence: 1}, data)))
 	}
 	expect(t, "unavailable invalid invalid invalid", refused...)
 }

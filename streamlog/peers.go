@@ -248,6 +248,8 @@ func (l *Log) admitRequest(e envelope) error {
 		return fmt.Errorf("the request has reached shard %d", s.shard)
 	case identified && e.Cluster != s.clusterID():
 		return errors.New("its files belong to another cluster; restore all shards from one backup")
+	case identified && !s.spread(): // Only a later root can have given the sender its definitions.
+		return journal.ErrFenced
 	case identified && e.Epoch < s.shards.owners[e.From].Epoch:
 		return fmt.Errorf("the sender no longer owns shard %d", e.From)
 	}

@@ -29,22 +29,35 @@ type forwardedTruncation struct {
 }
 
 func (l *Log) handleForwarded() {
-	createMethod.Handle(l, func(ctx context.Context, r redefinition) (Stream, error) { return l.Create(ctx, r.New, r.DryRun) })
-	alterMethod.Handle(l, l.alterIfUnchanged)
-	deleteMethod.Handle(l, func(ctx context.Context, target Stream) (bool, error) { return true, l.Delete(ctx, target) })
-	deleteRecordsMethod.Handle(l, func(ctx context.Context, all []forwardedTruncation) (bool, error) {
+	handleChange(l, createMethod, func(ctx context.Context, r redefinition) (Stream, error) { return l.Create(ctx, r.New, r.DryRun) })
+	handleChange(l, alterMethod, l.alterIfUnchanged)
+	handleChange(l, deleteMethod, func(ctx context.Context, target Stream) (bool, error) { return true, l.Delete(ctx, target) })
+	handleChange(l, deleteRecordsMethod, func(ctx context.Context, all []forwardedTruncation) (bool, error) {
 		before := map[Partition]int64{}
 		for _, t := range all {
 			before[t.Partition] = t.Before
 		}
 		return true, l.DeleteRecords(ctx, before)
 	})
-	putValuesMethod.Handle(l, func(ctx context.Context, c valuesChange) (bool, error) {
+	handleChange(l, putValuesMethod, func(ctx context.Context, c valuesChange) (bool, error) {
 		commit, err := l.PutOwnedValues(ctx, c.Namespace, c.Put)
 		if err != nil {
 			return false, err
 		}
 		return true, commit.Wait(ctx)
+	})
+}
+
+// handleChange keeps a deposed root, which cannot commit a change, from refusing it by its outdated state.
+func handleChange[Q, A any](l *Log, m Method[Q, A], change func(context.Context, Q) (A, error)) {
+	m.Handle(l, func(ctx context.Context, q Q) (A, error) {
+		answer, err := change(ctx, q)
+		if err != nil {
+			if deposed := l.Confirm(ctx); deposed != nil {
+				return answer, unanswered(Root, deposed)
+			}
+		}
+		return answer, err
 	})
 }
 

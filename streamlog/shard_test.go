@@ -1,6 +1,7 @@
 package streamlog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/weirflow/weir/streamlog/batch"
+	"github.com/weirflow/weir/streamlog/journal"
 	"github.com/weirflow/weir/streamlog/tenant"
 )
 
@@ -234,6 +236,32 @@ func TestShardRefusesOutdatedSenders(t *testing.T) {
 				c.t.Errorf("the sender %+v has got %v, want %v", e, err, want)
 			}
 		}
+	})
+}
+
+// deposedStore says that another owner has taken over.
+type deposedStore struct{ journal.Dir }
+
+func (deposedStore) Confirm(context.Context) error { return journal.ErrFenced }
+
+func TestDeposedRootGivesNoOutdatedAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := copyRig{newTestShards(t, 1, func(o *Options) {
+			if o.Shard == Root {
+				o.Store = deposedStore{journal.Dir{FS: o.FS, Path: "/"}}
+			}
+		}), t}
+		r := c.at(Root)
+		p := r.create("s", 1, Config{"cleanup.policy": "compact"})
+		_, err := r.store(p, batch.Build(batch.NoProducer, batch.Record{Key: []byte("k"), Value: []byte("v")}))
+		r.must(err)
+		later := envelope{Cluster: r.ID(), From: 1}
+		r.fails(exchange(t.Context(), c.Peers(1), later, string(describePartitions), describeRequest{}, new([]description)), ErrUnreachable)
+
+		other := c.at(c.Add())
+		r.fails(other.DeleteRecords(t.Context(), map[Partition]int64{p: 2}), ErrUnavailable)
+		_, err = other.read(p, 0)
+		r.fails(err, ErrUnavailable)
 	})
 }
 

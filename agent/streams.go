@@ -74,8 +74,10 @@ type streams struct {
 	table     currentTable
 	leader    atomic.Pointer[leaderRoute]
 	toLeader  *http.Transport
-	peers     streamlog.Peers
-	changed   chan struct{} // capacity 1; requests a report
+	// followed is the latest leader other than this agent.
+	followed atomic.Pointer[api.NodeID]
+	peers    streamlog.Peers
+	changed  chan struct{} // capacity 1; requests a report
 	// sharded is set for good once there is a shard besides the root. unheard means that the latest report has failed.
 	sharded, stopping, unheard atomic.Bool
 	mu                         struct {

@@ -116,7 +116,11 @@ func (s *streams) followLeader(ctx context.Context) {
 	a := s.agent
 	for ctx.Err() == nil {
 		leader := a.storage.leader()
-		address := peerAddress(a.leaderMember())
+		member := a.leaderMember()
+		if id := member.Node.ID; id != "" && id != a.node.ID {
+			s.followed.Store(&id)
+		}
+		address := peerAddress(member)
 		term, end := context.WithCancel(ctx)
 		s.leader.Store(&leaderRoute{term, address})
 		s.reportSoon()

@@ -205,7 +205,7 @@ func (c *brokerController) stateLocked(n *registry.Node, contact *brokerContact,
 	switch {
 	case n.Gone() && n.Index <= c.index && time.Since(c.since) < steadyAfter:
 		return control.BrokerUnknown
-	case n.Gone() || time.Since(contact.at) > c.agent.leader.lease+3*reportEvery:
+	case n.Gone() || time.Since(contact.at) > c.agent.leader.lease+3*reportEvery || c.isSilentPredecessor(n, contact):
 		return control.BrokerDown
 	case contact.Life != n.Life:
 		return control.BrokerUnknown
@@ -219,6 +219,13 @@ func (c *brokerController) stateLocked(n *registry.Node, contact *brokerContact,
 		return control.BrokerStarting
 	}
 	return control.BrokerSteady
+}
+
+// isSilentPredecessor reports whether an agent was the previous leader, and is late with its first report. Its partitions have
+// already waited for the election, and would otherwise wait for a whole lease too.
+func (c *brokerController) isSilentPredecessor(n *registry.Node, contact *brokerContact) bool {
+	previous := c.agent.streams.followed.Load()
+	return previous != nil && *previous == n.Info.ID && contact.Sequence == 0 && time.Since(c.since) > reportEvery
 }
 
 func (c *brokerController) makeTable(v *registry.View, brokers []control.Broker) (t ownerTable) {

@@ -55,7 +55,7 @@ func (a *agent) startTransfers(options ...kgo.Opt) *transfers {
 }
 
 func (w *transfers) transact() error {
-	ctx, cancel := context.WithTimeout(w.a.ctx, 20*time.Second)
+	ctx, cancel := context.WithTimeout(w.a.ctx, 10*time.Second) // The client keeps retrying a coordinator that is paused.
 	defer cancel()
 	n := len(w.outcomes)
 	w.outcomes = append(w.outcomes, aborted)

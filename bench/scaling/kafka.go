@@ -79,7 +79,7 @@ func (b *brokers) startKafka(ctx context.Context, id int, classpath string) erro
 	if err := os.WriteFile(properties, fmt.Appendf(nil, kafkaProperties, id, roles, listeners, controller, b.kafkaDir(id)), 0o600); err != nil {
 		return err
 	}
-	// The links are the limit, and the optimizing compilers of several JVMs would compete with the brokers for the cores.
+	// The links are the limit, and the optimising compilers of several JVMs would compete with the brokers for the cores.
 	java := func(args ...string) *exec.Cmd {
 		words := slices.Concat(b.hosts.Wrap(id+1), []string{"java", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
 			"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-Dorg.slf4j.simpleLogger.log.state.change.logger=off", "-cp", classpath}, args)

@@ -54,7 +54,7 @@ func filled(frames []byte) map[int64]bool {
 
 func expect(t *testing.T, want string, got ...any) {
 	t.Helper()
-	if fmt.Sprint(got) != "["+want+"]" {
+	if fmt.Sprintf("%v", got) != "["+want+"]" {
 		t.Errorf("got %v, want [%s]", got, want)
 	}
 }

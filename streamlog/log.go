@@ -119,6 +119,8 @@ type Log struct {
 
 		cut cutShell
 
+		lease readLease
+
 		// pending collects operations while the writer writes the entry before it.
 		pending, writing *groupCommit
 		// defining is the latest entry that changes a definition, the placement, or a value for which [Namespace.defines] holds.

@@ -150,9 +150,14 @@ func (l *Log) decideLocked(c *command) *Commit {
 		}
 	}
 	if c.Delete != 0 {
+		l.orderDeletionLocked(l.mu.state.streams[c.Delete])
 		l.abandonMovesLocked(c.Delete)
 	}
-	l.changeQueuesLocked(l.mu.queues.Broadcast(encodeMessage(o), l.queueLimitLocked()))
+	broadcast := l.mu.queues.Broadcast(encodeMessage(o), l.queueLimitLocked())
+	if c.Values != nil {
+		broadcast.Tag = valuesTag(c.Values.Namespace)
+	}
+	l.changeQueuesLocked(broadcast)
 	for shard, to := range l.mu.shards.links {
 		if shard != Root {
 			to.lastCopy = l.mu.queues.Status(shard).Last

@@ -17,6 +17,8 @@ type link struct {
 	wake, heard chan struct{}
 	// silent means that the latest delivery has failed, or is overdue.
 	silent bool
+	// stuck is the error of the latest delivery, once more have failed than a failover explains.
+	stuck error
 	// lastCopy is the number of the order with the latest broadcast.
 	lastCopy uint64
 	// report is the latest one.
@@ -74,6 +76,9 @@ func (l *Log) runLink(ctx context.Context, to *link) {
 			continue
 		}
 		failures++
+		if failures >= reportedFailures {
+			l.inspect(func(*state) { to.stuck = err })
+		}
 		if failures == reportedFailures {
 			l.o.Log.Warn("a shard of the streams does not answer; transactions and moves of its partitions wait for it", "shard", to.shard, "err", err)
 		}
@@ -118,6 +123,7 @@ func (l *Log) deliver(ctx context.Context, to *link) error {
 	if err != nil {
 		return err
 	}
+	to.stuck = nil
 	if len(d.Orders) > 0 && !reply.Lost {
 		// The confirmation needs no commit of its own: without it, the next root only repeats the delivery.
 		c := &queuesChange{Confirm: &orders.Position{Shard: to.shard, Number: d.After + uint64(len(d.Orders))}}
@@ -168,9 +174,13 @@ func (l *Log) queueSync(ctx context.Context, to *link) error {
 		return err
 	}
 	body := encodeMessage(&order{Sync: l.syncCommandsLocked()})
-	commit := l.changeQueuesLocked(&queuesChange{Fresh: []Shard{to.shard}, Body: body, To: []recipient{{Shard: to.shard}}})
+	var tag string
+	if hasMissedCopies(l.mu.queues.Status(to.shard)) {
+		tag = resyncTag
+	}
+	commit := l.changeQueuesLocked(&queuesChange{Fresh: []Shard{to.shard}, Tag: tag, Body: body, To: []recipient{{Shard: to.shard}}})
 	for _, body := range l.mu.shards.copying {
-		l.changeQueuesLocked(&queuesChange{Body: body, To: []recipient{{Shard: to.shard}}})
+		l.changeQueuesLocked(&queuesChange{Tag: resyncTag, Body: body, To: []recipient{{Shard: to.shard}}})
 	}
 	to.lastCopy = l.mu.queues.Status(to.shard).Last
 	return l.awaitLocked(ctx, commit)

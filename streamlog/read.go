@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/weirflow/weir/streamlog/batch"
 )
@@ -28,16 +29,22 @@ type cursor struct {
 	timeFilter
 	// skipEmpty lets the cursor skip the batches without records.
 	skipEmpty bool
+	// lease is the greatest age of the [readLease], or 0 if the read needs none.
+	lease time.Duration
 }
 
 func (r *Reader) newCursor(name Partition) (cursor, error) {
 	r.log.mu.Lock()
 	defer r.log.mu.Unlock()
-	_, p, err := r.log.mu.state.lookupReadable(name)
+	st, p, err := r.log.mu.state.lookupReadable(name)
 	if err != nil {
 		return cursor{}, err
 	}
-	return r.cursorLocked(p), nil
+	c := r.cursorLocked(p)
+	if st.policy.compacts && r.log.Spread() {
+		c.lease = st.policy.readLease()
+	}
+	return c, nil
 }
 
 func (r *Reader) cursorLocked(p *partition) cursor {
@@ -342,6 +349,11 @@ func (r *Reader) extract(c *cursor, from Partition, offset int64, maxBytes int, 
 	c.offset = offset
 	if offset < c.Start || offset > c.End {
 		return Extract{Range: c.Range, Stable: c.stable}, fmt.Errorf("%w: %s starts at %d and ends at %d", ErrOutOfRange, from, c.Start, c.End)
+	}
+	if c.lease > 0 && offset < c.limit {
+		if err := r.log.confirmWithin(c.lease); err != nil {
+			return e, fmt.Errorf("%s: %w", from, err)
+		}
 	}
 	err = c.each(func(f *file, at location) error {
 		if int(at.size) > maxBytes-e.Bytes {

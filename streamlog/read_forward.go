@@ -138,12 +138,6 @@ func (l *Log) serveRead(ctx context.Context, q readRequest) (reply readReply, _ 
 	if errors.Is(err, ErrOutOfRange) || q.Kind == readFirstAt || q.Kind == readLatest { // These depend on the latest records.
 		err = cmp.Or(l.confirmLeader(ctx), err)
 	}
-	// A deposed owner may still have the value of a key whose tombstone its successor has already removed.
-	if p, _ := l.policyOf(name.Stream); p.compacts && len(reply.Batches) > 0 {
-		if err := l.confirmLeader(ctx); err != nil {
-			return readReply{}, err
-		}
-	}
 	if _, gone := l.ledName(q.Partition); gone != nil { // The name may have meant a later stream.
 		return readReply{}, gone
 	}

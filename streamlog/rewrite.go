@@ -158,3 +158,11 @@ func (w *segmentWriter) close() {
 		}
 	})
 }
+
+// discard deletes segments that no command refers to. On a full disk, maintenance would wait for the space that they take.
+func (w *segmentWriter) discard() {
+	w.close()
+	for _, name := range w.created {
+		_ = errors.Join(w.log.store.Remove(name), w.log.store.Remove(journal.TemporaryName(name))) // Maintenance tries again.
+	}
+}

@@ -81,6 +81,7 @@ func (l *Log) startShards() {
 	if l.o.Shard == Root {
 		announceMethod.Handle(l, l.announced)
 		reportMethod.Handle(l, l.reported)
+		deletionsMethod.Handle(l, l.listDeletions)
 		l.handleForwarded()
 		l.inspect(l.startLinksLocked)
 	}
@@ -217,6 +218,8 @@ type ShardStatus struct {
 	QueuedOrders                        int
 	QueuedBytes, DiskBytes, BucketBytes int64
 	Load                                Load
+	// Stuck is the reason why the shard has confirmed no orders for longer than a failover takes, or nil.
+	Stuck error
 }
 
 // Shards describes all shards, in order.
@@ -245,6 +248,7 @@ func (l *Log) shardsLocked() (all []ShardStatus) {
 			queue := l.mu.queues.Status(shard)
 			status.Available = !to.silent && l.admitShardLocked(shard) == nil
 			status.QueuedOrders = int(queue.Last - queue.Confirmed)
+			status.Stuck = to.stuck
 			status.QueuedBytes = queue.Bytes
 			status.DiskBytes = to.report.DiskBytes
 			status.BucketBytes = to.report.BucketBytes

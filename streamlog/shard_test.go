@@ -123,8 +123,8 @@ func TestStoppedShardBlocksNothingAndCatchesUp(t *testing.T) {
 		}
 		c.putACL(Root, "revoked", "")
 		r.must(r.Delete(c.t.Context(), r.Streams()[0]))
-		r.create("s", 4, nil)
-		if s := r.Shards()[2]; s.Available || s.Partitions > 0 || s.QueuedBytes > 1200 || time.Since(began) > 0 {
+		r.create("later", 4, nil)
+		if s := r.Shards()[2]; s.Available || s.Partitions > 0 || s.QueuedBytes > 1300 || time.Since(began) > 0 {
 			c.t.Errorf("after %v, the stopped shard is %+v", time.Since(began), s)
 		}
 		r.must(r.sealActive(c.t.Context()))

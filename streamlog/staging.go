@@ -191,7 +191,7 @@ func (l *Log) endStagedLocked(ctx context.Context, o *commitEnding) (err error) 
 		l.o.Log.Error("an unclean recovery has lost this shard's records of a commit", "commit", o.Number)
 	default:
 		if end.Starts, err = l.appendStagedLocked(ctx, c, o.Time); err != nil {
-			return err
+			return errors.Join(err, l.anticipateDeletionsLocked(ctx, c))
 		}
 	}
 	if c != nil { // An abort may follow an order open that is still in flight.
@@ -201,8 +201,11 @@ func (l *Log) endStagedLocked(ctx context.Context, o *commitEnding) (err error) 
 	return nil
 }
 
-// appendStagedLocked applies no limit, because the commit has been decided.
+// appendStagedLocked applies no quota, because the commit has been decided.
 func (l *Log) appendStagedLocked(ctx context.Context, c *stagedCommit, appendTime int64) (offsets map[int32]int64, _ error) {
+	if err := l.checkSegmentRoomLocked(c); err != nil { // A repetition need not read the batches to fail.
+		return nil, err
+	}
 	s := l.mu.state
 	r := l.newBackgroundReader()
 	defer r.Close()
@@ -219,6 +222,12 @@ func (l *Log) appendStagedLocked(ctx context.Context, c *stagedCommit, appendTim
 	if unread != nil && !errors.Is(unread, ErrCorrupt) {
 		return nil, unread
 	}
+	if unread == nil && l.isLarge(c.Kind, part.size) {
+		c.measure(s, part.batches)
+		if err := l.checkSegmentRoomLocked(c); err != nil {
+			return nil, err
+		}
+	}
 	if err := l.awaitUnblockedLocked(ctx, c.Partitions); err != nil {
 		return nil, err
 	}
@@ -231,7 +240,7 @@ func (l *Log) appendStagedLocked(ctx context.Context, c *stagedCommit, appendTim
 		l.queueLossLocked(c, targets, appendTime)
 		return nil, nil
 	}
-	part.batches = slices.DeleteFunc(part.batches, func(b stagedBatch) bool { return s.partition(b.to) == nil })
+	part.batches = slices.DeleteFunc(part.batches, func(b stagedBatch) bool { return s.partition(b.to) == nil || c.deleted[b.to.Stream] })
 	err := part.queueLocked(ctx, targets, &publication{Time: appendTime}, func() error { return l.awaitRoomLocked(ctx) })
 	return part.offsets, err
 }

@@ -92,6 +92,10 @@ type stagedCommit struct {
 	// progress is nil until the first request in this process, and ended is set when End is queued. Neither is stored.
 	progress *stagingProgress
 	ended    bool
+	// deleted has the streams whose deletions wait behind the commit. sizes has the bytes of a large commit for each other
+	// stream, from the first attempt to append it. Neither is stored.
+	deleted map[uint32]bool
+	sizes   map[uint32]int64
 }
 
 // receipt has the offsets at which an order has met the partitions of a stream. The root fetches it after the confirmation.

@@ -91,7 +91,8 @@ func (l *Log) Stream(name string) (Stream, error) {
 	return st.describe(), nil
 }
 
-// Create creates a stream and returns it with its ID. With dryRun it only validates the request.
+// Create creates a stream and returns it with its ID. With dryRun it only validates the request. It returns
+// [ErrUnavailable] while a shard may still accept records for a deleted stream with the same name.
 func (l *Log) Create(ctx context.Context, st Stream, dryRun bool) (Stream, error) {
 	if err := ValidateName(st.Name); err != nil {
 		return Stream{}, err
@@ -100,9 +101,13 @@ func (l *Log) Create(ctx context.Context, st Stream, dryRun bool) (Stream, error
 		return createMethod.Call(ctx, l, Root, redefinition{New: st, DryRun: dryRun})
 	}
 	st.ID = uuid.New()
+	l.awaitReusable(ctx, st.Name)
 	return st, l.execute(ctx, func(s *state) (*command, error) {
 		if s.byName[st.Name] != nil {
 			return nil, fmt.Errorf("%w: %q", ErrExists, st.Name)
+		}
+		if err := l.checkReusableLocked(st.Name); err != nil {
+			return nil, err
 		}
 		if IsInternalName(st.Name) {
 			return nil, fmt.Errorf("%w %q: it is that of an internal topic of Kafka, which Weir does not have; choose another name", ErrInvalidName, st.Name)

@@ -174,7 +174,7 @@ func (part *localPart) writeSegmentsLocked(ctx context.Context, c *publication, 
 	}
 	if err != nil {
 		return l.whileUnlocked(func() error {
-			w.close()
+			w.discard()
 			return err
 		})
 	}

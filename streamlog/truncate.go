@@ -9,6 +9,9 @@ import (
 	"slices"
 )
 
+// trimPrefix begins the tags of the orders of DeleteRecords.
+const trimPrefix = "trim/"
+
 // DeleteRecords deletes the records before an offset in each of some partitions, or in none. It waits until no [Hold] keeps
 // them, or returns [ErrHeld].
 func (l *Log) DeleteRecords(ctx context.Context, before map[Partition]int64) error {
@@ -26,7 +29,7 @@ func (l *Log) DeleteRecords(ctx context.Context, before map[Partition]int64) err
 		}
 		ranges[names[i]] = status.Range
 	}
-	tag := "trim/" + rand.Text()
+	tag := trimPrefix + rand.Text()
 	err := l.executeUnheld(ctx, func(s *state) (*command, error) {
 		trims, err := s.planTruncation(before, ranges)
 		if err != nil {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weirflow/weir/streamlog"
 )
 
 // maxACLMatches bounds the response to DeleteAcls, whose filters may each match all ACLs.
@@ -174,5 +176,17 @@ func (r *request) deleteMatchingACLs(filters []kmsg.DeleteACLsRequestFilter, res
 			return errorf(kerr.InvalidRequest, "the filters match more than %d ACLs; send narrower ones", maxACLMatches)
 		}
 	}
-	return r.storeACLs(deleted, nil)
+	if err := r.storeACLs(deleted, nil); err != nil {
+		return err
+	}
+	return r.checkEnforced(storedACLs) // Also without matches, because the request may be a repetition.
+}
+
+// checkEnforced keeps a revocation from being reported as complete while a broker may not know of it.
+func (r *request) checkEnforced(in streamlog.Namespace) error {
+	if behind := r.log.OutdatedOwners(r.ctx, in); len(behind) > 0 {
+		return errorf(kerr.RequestTimedOut, "the change is stored, but the brokers %q have not confirmed it, and may use the old %s "+
+			"until they do; run weir stream status, and reconnect or stop them", behind, in)
+	}
+	return nil
 }

@@ -93,13 +93,23 @@ func (r *request) alterUserSCRAMCredentials(req *kmsg.AlterUserSCRAMCredentialsR
 	for i, u := range req.Upsertions {
 		changes[u.Name] = append(changes[u.Name], passwordChange{u.Mechanism, &req.Upsertions[i]})
 	}
-	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
-	for _, name := range slices.Sorted(maps.Keys(changes)) {
+	names := slices.Sorted(maps.Keys(changes))
+	var failures []error
+	for _, name := range names {
 		err := r.authoriseSecurity(kmsg.ACLOperationAlter)
 		if err == nil {
 			err = r.changePasswords(name, changes[name])
 			r.audit(AuditEvent{Subject: name, Detail: fmt.Sprintf("%d passwords", len(changes[name])), Err: err})
 		}
+		failures = append(failures, err)
+	}
+	var unenforced error
+	if slices.Contains(failures, nil) {
+		unenforced = r.checkEnforced(passwords)
+	}
+	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
+	for i, name := range names {
+		err := cmp.Or(failures[i], unenforced)
 		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: code(err), ErrorMessage: message(err)})
 	}
 	return resp

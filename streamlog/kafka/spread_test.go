@@ -3,6 +3,7 @@ package kafka
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -314,4 +315,37 @@ func TestReassignment(t *testing.T) {
 	for id, dirs := range must(admin.DescribeAllLogDirs(c.ctx, nil)) {
 		c.equal(dirs.Size() > 0, id == 3)
 	}
+}
+
+func TestRevocationNamesTheBrokerThatLacksIt(t *testing.T) {
+	t.Parallel()
+	_, o := withTokens()
+	c := startCluster(t, o)
+	admin := c.dial(4).logIn("admin")
+	allow := kadm.NewACLs().Allow("User:app").Topics("t").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpWrite)
+	c.is(must(kadm.NewClient(c.clientOf("admin")).CreateACLs(c.ctx, allow))[0].Err, nil)
+	revoke := func() kmsg.DeleteACLsResponseResult {
+		return admin.call(&kmsg.DeleteACLsRequest{Version: 1, Filters: []kmsg.DeleteACLsRequestFilter{{
+			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: new("t"), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+		}}}).(*kmsg.DeleteACLsResponse).Results[0]
+	}
+	c.shards.Intercept(func(_, to streamlog.Shard, _ string) error {
+		if to == 2 {
+			return streamlog.ErrUnreachable
+		}
+		return nil
+	})
+	for range 2 { // The repetition matches no ACL.
+		if got := revoke(); got.ErrorCode != kerr.RequestTimedOut.Code || !strings.Contains(*got.ErrorMessage, `"2"`) {
+			t.Fatalf("the administrator is told %+v", got)
+		}
+	}
+	changed := admin.call(&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+		{Name: "app", Mechanism: 1, Iterations: 4096, Salt: make([]byte, 24), SaltedPassword: make([]byte, 32)},
+	}}).(*kmsg.AlterUserSCRAMCredentialsResponse)
+	c.equal(changed.Results[0].ErrorCode, kerr.RequestTimedOut.Code)
+	c.shards.Intercept(nil)
+	c.shards.Settle()
+	c.equal([]any{revoke().ErrorCode, len(c.shards.Log(2).Values(storedACLs))}, "[0 0]")
 }

@@ -120,13 +120,20 @@ func (s *Service) addBrokers(ctx context.Context, to *streams.Status) {
 			out.Shards = append(out.Shards, int32(number))
 			if i, ok := index[number]; ok {
 				out.Partitions += shards[i].Partitions
-				out.Problem = cmp.Or(out.Problem, health[i].silent, health[i].rejecting)
+				out.Problem = cmp.Or(out.Problem, health[i].silent, describeStuck(shards[i].Stuck), health[i].rejecting)
 				addLoad(&out.Load, shards[i].Load)
 			}
 		}
 		to.Brokers = append(to.Brokers, out)
 	}
 	slices.SortFunc(to.Brokers, func(a, b streams.Broker) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+func describeStuck(cause error) string {
+	if cause == nil {
+		return ""
+	}
+	return "behind the leader, so its streams and ACLs may be outdated: " + cause.Error()
 }
 
 // StartSpreading lets all brokers lead partitions.

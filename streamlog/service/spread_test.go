@@ -154,3 +154,22 @@ func TestBrokerServesOnlyItsPartitions(t *testing.T) {
 	}
 	expect(t, "unavailable invalid invalid invalid", refused...)
 }
+
+func TestStatusShowsBrokerThatAppliesNoOrders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, c := newSpread(t)
+		c.Intercept(func(_, to streamlog.Shard, method string) error {
+			if to == 2 && method == streamlog.OrdersMethod {
+				return streamlog.ErrUnavailable
+			}
+			return nil
+		})
+		must(s.Log.PutValues(t.Context(), "ACLs", map[string][]byte{"revoked": nil}))
+		for _, want := range []string{"false true", "false false"} {
+			time.Sleep(20 * time.Second)
+			brokers := must(s.Status(t.Context())).Brokers
+			expect(t, want, brokers[1].Problem != "", brokers[2].Problem != "")
+			c.Intercept(nil)
+		}
+	})
+}

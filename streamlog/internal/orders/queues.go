@@ -121,6 +121,17 @@ func (s *Queues[P]) ParkedBytes() int64 { return s.parked.bytes }
 // HasTag reports whether an order with a tag is queued or parked.
 func (s *Queues[P]) HasTag(tag string) bool { return tag != "" && s.tags[tag] > 0 }
 
+// LastWith returns the number of the last queued order of a known shard that has one of some tags, or 0.
+func (s *Queues[P]) LastWith(of Shard, tags ...string) uint64 {
+	q := s.queues[of]
+	for i, o := range slices.Backward(q.orders) {
+		if slices.Contains(tags, o.Tag) {
+			return q.confirmed + uint64(i) + 1
+		}
+	}
+	return 0
+}
+
 // Tags returns the sorted tags of the queued and parked orders.
 func (s *Queues[P]) Tags() []string { return slices.Sorted(maps.Keys(s.tags)) }
 

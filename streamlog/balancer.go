@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/weirflow/weir/internal/base/retry"
@@ -108,7 +109,7 @@ func (b *balancer) step(ctx context.Context) error {
 	}
 	b.shards = shards
 	b.changes = changes
-	moves := b.core.Step(time.Now(), shards, b.describePartitions(loads))
+	moves := b.withLiveTargets(ctx, b.core.Step(time.Now(), shards, b.describePartitions(loads)))
 	to := map[Partition]Shard{}
 	l.inspect(func(s *state) {
 		for _, m := range moves {
@@ -126,6 +127,37 @@ func (b *balancer) step(ctx context.Context) error {
 	}
 	l.o.Log.Info("the balancer is moving partitions", "count", len(to))
 	return nil
+}
+
+// probeMethod does nothing but answer.
+const probeMethod Method[struct{}, struct{}] = "probe"
+
+const probeTimeout = 2 * time.Second
+
+// withLiveTargets drops the moves to shards that do not answer. The root takes seconds to notice such a shard by itself, and
+// healthy partitions that moved there would wait for its failover.
+func (b *balancer) withLiveTargets(ctx context.Context, moves []balance.Move) []balance.Move {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	failures := map[uint32]*error{}
+	for _, m := range moves {
+		failures[m.To] = new(error)
+	}
+	var probes sync.WaitGroup
+	for to, failure := range failures {
+		probes.Go(func() { _, *failure = probeMethod.Call(ctx, b.log, Shard(to), struct{}{}) })
+	}
+	probes.Wait()
+	var live, dropped []balance.Move
+	for _, m := range moves {
+		if *failures[m.To] == nil {
+			live = append(live, m)
+		} else {
+			dropped = append(dropped, m)
+		}
+	}
+	b.core.Undo(dropped)
+	return live
 }
 
 func (b *balancer) describeShards() (all []balance.Shard) {

@@ -76,6 +76,24 @@ func TestBalancer(t *testing.T) {
 	})
 }
 
+func TestBalancerAvoidsAShardThatHasJustFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestShards(t, 1, func(*Options) {})
+		root := &rig{Log: c.Root(), t: t}
+		root.create("s", 6, nil)
+		c.Add()
+		c.Settle()
+		go root.RunBalancer(t.Context(), balance.Options{}, func(Shard) balance.Role { return balance.Home })
+		time.Sleep(3500 * time.Millisecond) // The next step would move partitions.
+		c.Stop(1)
+		time.Sleep(10 * time.Second)
+		root.prints(root.Shards()[0].Partitions, "6")
+		c.Start(1)
+		time.Sleep(10 * time.Second)
+		root.prints(root.Shards()[0].Partitions, "3")
+	})
+}
+
 // countRead gives a partition a load without the cost of its bytes.
 func (c *testShards) countRead(leader *state, of Partition) {
 	_, p, _ := leader.lookup(of)

@@ -31,6 +31,7 @@ func adoptTag(to Shard) string { return fmt.Sprint("adopt/", to) }
 // startMoves serves the requests about moves and reads, and resumes the moves of an earlier root.
 func (l *Log) startMoves() {
 	fetchHandovers.Handle(l, l.serveHandovers)
+	probeMethod.Handle(l, func(context.Context, struct{}) (struct{}, error) { return struct{}{}, nil })
 	requestTrims.Handle(l, l.orderTrims)
 	forwardedRead.Handle(l, l.serveRead)
 	describePartitions.Handle(l, l.serveDescriptions)

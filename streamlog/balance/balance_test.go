@@ -135,6 +135,23 @@ func TestNewBrokerTakesFromEachStream(t *testing.T) {
 	}
 }
 
+func TestIdlePartitionsDoNotPushAStreamToOneBroker(t *testing.T) {
+	for load, want := range map[float64]int{800: 0, 3000: 3, 50_000: 3, megabyte: 3} {
+		c := newCluster(t, 3, Options{})
+		c.create(12, constant(load))
+		c.create(3000, constant(0))
+		c.run(time.Minute)
+		c.join(1)
+		c.run(2 * time.Minute)
+		counts := map[uint32]int{}
+		c.on(3, func(p *Partition) { counts[p.Stream]++ })
+		if counts[1] != want {
+			t.Errorf("the new broker has %d of 12 partitions with the load %v, want %d", counts[1], load, want)
+		}
+		c.expect(time.Minute, 0)
+	}
+}
+
 func TestReluctance(t *testing.T) {
 	c := newCluster(t, 2, Options{})
 	c.create(20, constant(megabyte))

@@ -25,6 +25,8 @@ type broker struct {
 	load       float64
 	partitions []weighted
 	ofStream   map[uint32]int
+	// work is the part of load that clients cause.
+	work float64
 }
 
 type weighted struct {
@@ -32,11 +34,27 @@ type weighted struct {
 	history *partitionHistory
 }
 
+// work is 0 for a partition that is almost idle, so that a trace of load does not single out all partitions of a stream.
+func (w weighted) work() float64 {
+	if w.history.load < idleLoad {
+		return 0
+	}
+	return w.history.load
+}
+
 func (w weighted) weight() float64 { return w.history.load + idleLoad }
+
+// narrows reports whether moving a partition would narrow the gap between two brokers. It must also do so without the idle
+// partitions, or a new broker would get all busy partitions in place of its share of the idle ones.
+func (w weighted) narrows(from, to *broker) bool {
+	const most = 0.75
+	return w.weight() < most*(from.load-to.load) && (w.work() == 0 || w.work() < most*(from.work-to.work))
+}
 
 func (b *broker) add(w weighted) {
 	b.partitions = append(b.partitions, w)
 	b.load += w.weight()
+	b.work += w.work()
 	b.ofStream[w.Stream]++
 }
 
@@ -44,6 +62,7 @@ func (b *broker) remove(i int) weighted {
 	w := b.partitions[i]
 	b.partitions = slices.Delete(b.partitions, i, i+1)
 	b.load -= w.weight()
+	b.work -= w.work()
 	b.ofStream[w.Stream]--
 	return w
 }
@@ -171,12 +190,12 @@ func (p *plan) transfer(from, to *broker) bool {
 	least := min(from.load/100, from.load/float64(2*len(from.partitions)))
 	better := func(a, b weighted) bool {
 		crowding := func(w weighted) int { return from.ofStream[w.Stream] - to.ofStream[w.Stream] }
-		miss := func(w weighted) float64 { return math.Round(math.Abs(w.weight()-wanted) / least) }
+		miss := func(w weighted) float64 { return math.Round(math.Abs(w.work()+idleLoad-wanted) / least) }
 		return cmp.Or(cmp.Compare(miss(a), miss(b)), crowding(b)-crowding(a)) < 0
 	}
 	best := -1
 	for i, w := range from.partitions {
-		if w.weight() >= least && w.weight() < 0.75*gap && p.mayMove(w, to) && (best < 0 || better(w, from.partitions[best])) {
+		if w.weight() >= least && w.narrows(from, to) && p.mayMove(w, to) && (best < 0 || better(w, from.partitions[best])) {
 			best = i
 		}
 	}

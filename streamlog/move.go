@@ -32,6 +32,8 @@ type Move struct {
 	Partition Partition
 	// From and To are equal if the move was cancelled.
 	From, To Shard
+	// FromOwner and ToOwner are the owners of those shards at the time of the handover.
+	FromOwner, ToOwner string
 	// Started is when this root began or resumed the move.
 	Started time.Time
 	// Pause is the time from then until the new leader has confirmed, or 0. The partition has refused writes for part of it.
@@ -203,7 +205,8 @@ func (l *Log) Moves() (all []Move) {
 }
 
 func (l *Log) describeMoveLocked(m *orders.Move[partitionID]) Move {
-	return Move{Number: m.Number, Partition: l.mu.state.nameOf(m.Partition), From: m.From, To: m.To, Started: l.mu.moves.started[m.Number]}
+	return Move{Number: m.Number, Partition: l.mu.state.nameOf(m.Partition), From: m.From, To: m.To, Started: l.mu.moves.started[m.Number],
+		FromOwner: l.publishedOwnerLocked(m.From).Name, ToOwner: l.publishedOwnerLocked(m.To).Name}
 }
 
 // RecentMoves returns the latest moves that this root has finished, oldest first.

@@ -45,7 +45,7 @@ func (s *Service) statuses(ctx context.Context, timeout time.Duration, of []stre
 		// A leader may not know a new partition yet, so only this log can say that there is none.
 		_, missing := s.Log.Leader(p)
 		offline := api.Errorf(api.CodeUnavailable, "the leader of %s does not answer", p).WithHint(brokersHint)
-		if !errors.Is(all[i].Err, streamlog.ErrUnreachable) {
+		if !errors.Is(all[i].Err, streamlog.ErrUnavailable) {
 			offline.Message += ": " + all[i].Err.Error()
 		}
 		all[i] = streamlog.PartitionStatus{Err: cmp.Or[error](apiError(missing), offline)}

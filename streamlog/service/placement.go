@@ -81,9 +81,8 @@ func (s *Service) addLeaders(to *streams.Info) {
 
 // moves returns the moves in progress, and then the recent ones, newest first.
 func (s *Service) moves() (all []streams.Move) {
-	brokers := ownersOf(s.brokers())
 	add := func(m streamlog.Move, finished bool) {
-		move := streams.Move{Stream: m.Partition.Stream, Partition: m.Partition.Index, From: brokers.name(m.From), To: brokers.name(m.To),
+		move := streams.Move{Stream: m.Partition.Stream, Partition: m.Partition.Index, From: m.FromOwner, To: m.ToOwner,
 			StartedMillis: max(m.Started.UnixMilli(), 0), Finished: finished, PauseMillis: m.Pause.Milliseconds()}
 		all = append(all, move)
 	}
@@ -125,6 +124,9 @@ func (s *Service) addBrokers(ctx context.Context, to *streams.Status) {
 			}
 		}
 		to.Brokers = append(to.Brokers, out)
+	}
+	if s.Refused != nil {
+		to.Brokers = append(to.Brokers, s.Refused()...)
 	}
 	slices.SortFunc(to.Brokers, func(a, b streams.Broker) int { return cmp.Compare(a.Name, b.Name) })
 }

@@ -38,6 +38,8 @@ type Service struct {
 	Storage, Leader string
 	Replicas        *replica.Store
 	Misconfigured   func() []string
+	// Refused returns the agents that may not be brokers, with the reasons.
+	Refused func() []streams.Broker
 	// ReplicaStatus covers all shards. Default: the status of Replicas.
 	ReplicaStatus func() (replica.Status, error)
 

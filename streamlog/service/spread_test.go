@@ -11,12 +11,13 @@ import (
 	"github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/kafka"
+	"github.com/weirflow/weir/streamlog/replica"
 	"github.com/weirflow/weir/streamlog/shardtest"
 )
 
 // newSpread has the stream s with two records on each of three brokers, and the group g, which has consumed one of each.
 func newSpread(t *testing.T) (*Service, *shardtest.Cluster) {
-	c := shardtest.New(t, 3, nil)
+	c := shardtest.New(t, 3, func(o *streamlog.Options) { o.Owner = fmt.Sprint("b", o.Shard) })
 	var brokers []BrokerInfo
 	for shard := range streamlog.Shard(3) {
 		Register(c.Log(shard))
@@ -100,6 +101,34 @@ func TestRequestsAcrossBrokers(t *testing.T) {
 	})
 }
 
+func TestFailoverDoesNotRewriteFinishedMoves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := newSpread(t)
+		must(s.Reassign(t.Context(), "s", streams.Reassignment{Partitions: []int32{1}, Broker: "b2"}))
+		s.Brokers = func() []BrokerInfo { return []BrokerInfo{{Name: "b0", Shards: []streamlog.Shard{0, 1, 2}}} }
+		move := must(s.Status(t.Context())).Moves[0]
+		expect(t, "b1 b2", move.From, move.To)
+	})
+}
+
+func TestStatusWaitsForBrokersAndReplicasTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := newSpread(t)
+		s.Brokers = func() []BrokerInfo {
+			time.Sleep(3 * time.Second)
+			return []BrokerInfo{{Name: "b0"}}
+		}
+		s.Replicas = new(replica.Store)
+		s.ReplicaStatus = func() (replica.Status, error) {
+			time.Sleep(5 * time.Second)
+			return replica.Status{Fragments: 7}, nil
+		}
+		started := time.Now()
+		status := must(s.Status(t.Context()))
+		expect(t, "1 7 5s", len(status.Brokers), status.Fragments, time.Since(started).Round(time.Second))
+	})
+}
+
 func TestRequestsWhileAShardIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, c := newSpread(t)
@@ -122,7 +151,7 @@ func TestRequestsWhileAShardIsDown(t *testing.T) {
 		}
 		must(s.Produce(ctx, "s", recordsIn(0, 1)))
 		info := must(s.DescribePartially(ctx, "s"))
-		expect(t, "6 1 true", info.Records, info.OfflinePartitions, info.Ranges[2].Error != "")
+		expect(t, `6 1 the leader of partition 2 of stream "s" does not answer`, info.Records, info.OfflinePartitions, info.Ranges[2].Error)
 		expect(t, "1 1 [s]", s.List("", 10).Items[0].OfflinePartitions, s.Groups().Items[0].OfflinePartitions, s.Holds(ctx, "").Offline)
 		g := must(s.Group("g"))
 		expect(t, "4 1 true", g.Lag, g.Partitions[2].Committed, g.Partitions[2].Error != "")

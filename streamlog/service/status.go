@@ -3,9 +3,11 @@ package service
 import (
 	"cmp"
 	"context"
+	"sync"
 
 	"github.com/weirflow/weir/api"
 	"github.com/weirflow/weir/api/streams"
+	"github.com/weirflow/weir/streamlog/replica"
 )
 
 // Confirm returns nil if this server has everything that was acknowledged before the call.
@@ -22,17 +24,12 @@ func (s *Service) Status(ctx context.Context) (streams.Status, error) {
 	if s.Misconfigured != nil {
 		out.Misconfigured = s.Misconfigured()
 	}
+	var pings sync.WaitGroup // A silent broker delays both the pings and the survey.
 	if s.Log.Spread() {
-		s.addBrokers(ctx, &out)
+		pings.Go(func() { s.addBrokers(ctx, &out) })
 	}
-	if s.Replicas == nil {
-		return out, nil
-	}
-	survey := s.Replicas.Status
-	if s.ReplicaStatus != nil {
-		survey = s.ReplicaStatus
-	}
-	status, err := survey()
+	status, err := s.surveyReplicas()
+	pings.Wait()
 	out.Fragments = status.Fragments
 	out.UnderReplicated = status.UnderReplicated
 	out.Unavailable = status.Unavailable
@@ -42,6 +39,16 @@ func (s *Service) Status(ctx context.Context) (streams.Status, error) {
 		})
 	}
 	return out, apiError(err)
+}
+
+func (s *Service) surveyReplicas() (replica.Status, error) {
+	switch {
+	case s.Replicas == nil:
+		return replica.Status{}, nil
+	case s.ReplicaStatus != nil:
+		return s.ReplicaStatus()
+	}
+	return s.Replicas.Status()
 }
 
 func textOf(err error) string {

@@ -129,6 +129,18 @@ func TestRemovalGuards(t *testing.T) {
 	}
 }
 
+func TestRemovalOfAShardsOwner(t *testing.T) {
+	for status, want := range map[api.NodeStatus]string{api.NodeDrained: "still serves partitions", api.NodeLost: "<nil>", api.NodeLeft: "<nil>"} {
+		for _, force := range []bool{false, true} {
+			r := removal{leader: "a", servers: serversIn("ok ok ok"), ownsShards: true, protectReplicas: !force, replicas: new(replica.Status)}
+			r.node = &registry.Node{Info: r.servers[1].Node, Status: status}
+			if got := fmt.Sprint(r.check()); !strings.Contains(got, want) {
+				t.Errorf("%s, with force %v: got %s, want %s", status, force, got, want)
+			}
+		}
+	}
+}
+
 func TestDiskVerdictDoesNotFlap(t *testing.T) {
 	var v diskVerdict
 	for i, step := range []struct {

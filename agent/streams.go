@@ -48,6 +48,8 @@ type streams struct {
 	agent  *Agent
 	config *config.Streams
 	meta   gossip.Streams
+	// logins has the result of [streams.loginAt] by the name of the listener.
+	logins map[string]string
 
 	// A broker has these. With local storage it has no cache and, unless it has restored shards, no router.
 	kafkaPorts map[string]net.Listener // by the names of their listeners

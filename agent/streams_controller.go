@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -118,7 +119,13 @@ func (c *brokerController) refusalLocked(r brokerReport) string {
 			return fmt.Sprintf("its name gives the same broker id as that of %s; rename the agent", other.Name)
 		}
 	}
-	return ""
+	// Servers and established brokers may differ, so that a rolling restart can change the listeners.
+	v := c.agent.raft.Registry().View()
+	established := slices.ContainsFunc(v.Shards(), func(s registry.Shard) bool { return s.Home == r.Name || s.Owner == r.Node })
+	if n := v.Node(r.Node); established || n != nil && n.Info.Server {
+		return ""
+	}
+	return loginMismatch(c.agent.streams.logins, r.Logins)
 }
 
 func (c *brokerController) run(ctx context.Context) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
 	"slices"
@@ -33,6 +34,7 @@ func (s *streams) openKafkaPorts() error {
 	}
 	s.kafkaPorts = map[string]net.Listener{}
 	s.kafka.Listeners = map[string]kafka.Listener{}
+	s.logins = map[string]string{}
 	advertised := url.Values{}
 	for _, c := range configured {
 		port, err := a.o.Host.At(c.Address)
@@ -43,6 +45,7 @@ func (s *streams) openKafkaPorts() error {
 		}
 		a.closeListener(port)
 		s.kafkaPorts[c.Name] = port
+		s.logins[c.Name] = s.loginAt(c)
 		l := kafka.Listener{
 			Advertise: cmp.Or(c.Advertise, s.directAddress(c)), TLS: s.kafkaTLS(c, external), Peers: func() map[int32]string { return a.brokers(c.Name) },
 		}
@@ -65,6 +68,30 @@ func (s *streams) openKafkaPorts() error {
 		s.meta.Listeners = advertised.Encode()
 	}
 	return nil
+}
+
+// loginAt describes the setting that decides how clients log in at a listener.
+func (s *streams) loginAt(c config.KafkaListener) string {
+	switch {
+	case s.agent.tokens == nil:
+		return "no token_file"
+	case s.agent.id == nil:
+		return "a token_file"
+	}
+	return "auth=" + c.Auth
+}
+
+// loginMismatch says why clients of the leader could not use another broker, or is "".
+func loginMismatch(leader, other map[string]string) string {
+	for _, name := range slices.Sorted(maps.Keys(leader)) {
+		switch login, ok := other[name]; {
+		case !ok:
+			return fmt.Sprintf("its streams.listeners lacks %s, so the clients of that listener cannot reach it", name)
+		case login != leader[name]:
+			return fmt.Sprintf("clients of %s cannot log in, because it has %s and the leader has %s", cmp.Or(name, "listen.kafka"), login, leader[name])
+		}
+	}
+	return ""
 }
 
 // directAddress returns the address of an open port that does not depend on forwarding, if there is one.

@@ -30,6 +30,8 @@ type brokerReport struct {
 	Sequence uint64 `json:"sequence"`
 	// Storage is as in gossip.Streams.
 	Storage uint32 `json:"storage"`
+	// Logins is as in streams.
+	Logins map[string]string `json:"logins"`
 	// Have is the version of the broker's table.
 	Have        string                          `json:"have"`
 	Stopping    bool                            `json:"stopping,omitempty"`
@@ -54,7 +56,7 @@ func (s *streams) reportSoon() { offer(s.changed, struct{}{}) }
 func (s *streams) makeReport() brokerReport {
 	a := s.agent
 	r := brokerReport{Node: a.node.ID, Name: a.node.Name, Life: a.life, Storage: s.meta.Storage, Have: s.table.Load().Version,
-		Stopping: s.stopping.Load(), Connections: s.router.Connections(), Shards: map[streamlog.Shard]shardReport{}}
+		Logins: s.logins, Stopping: s.stopping.Load(), Connections: s.router.Connections(), Shards: map[streamlog.Shard]shardReport{}}
 	s.mu.RLock()
 	hosted := maps.Clone(s.mu.hosted)
 	r.Counters = s.mu.closed

@@ -285,7 +285,7 @@ func (s *streams) openServices(log *streamlog.Log, store shardStore) (_ *openStr
 	open.exporter = export.Start(log, open.Registry, s.agent.log)
 	open.Service = service.Service{
 		Log: log, Coordinator: open.server, Partitions: s.kafka.Partitions, Storage: s.config.Storage, Leader: s.agent.node.Name, Replicas: store.replicas,
-		Misconfigured: s.misconfigured, ExportError: open.exporter.Failure, Spread: s.spread, Brokers: s.brokerInfos,
+		Misconfigured: s.misconfigured, ExportError: open.exporter.Failure, Spread: s.spread, Brokers: s.brokerInfos, Refused: s.refusedBrokers,
 	}
 	if store.replicas != nil {
 		open.ReplicaStatus = func() (replica.Status, error) {

@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weirflow/weir/api/health"
+	apistreams "github.com/weirflow/weir/api/streams"
 	"github.com/weirflow/weir/cluster/gossip"
 	"github.com/weirflow/weir/streamlog"
 	"github.com/weirflow/weir/streamlog/replica"
@@ -22,7 +22,8 @@ import (
 const surveyMethod streamlog.Method[struct{}, []byte] = "survey-replicas"
 
 const (
-	surveyTimeout = 5 * time.Second
+	// surveyTimeout exceeds the five seconds for which a healthy shard waits for a silent disk.
+	surveyTimeout = 6 * time.Second
 	maxSurveys    = 64
 )
 
@@ -160,17 +161,30 @@ func (c *brokerController) problemOfMember(m gossip.Member) string {
 	case m.Streams.Kafka == "":
 		return ""
 	}
-	listeners, _ := url.ParseQuery(m.Streams.Listeners) // An unreadable listener is absent.
-	for _, name := range slices.Sorted(maps.Keys(c.agent.streams.kafka.Listeners)) {
-		if !listeners.Has(name) {
-			return fmt.Sprintf("its streams.listeners lacks %s, whose clients cannot reach its partitions", name)
-		}
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	contact := cmp.Or(c.mu.contacts[m.Node.ID], &brokerContact{at: c.since})
 	if min(time.Since(contact.at), time.Since(m.Since)) > minAbsence {
 		return "it does not report as a broker; check that it can reach the leader's streams.replica_port"
 	}
-	return contact.refusal
+	if contact.Sequence == 0 {
+		return "" // Its first report is due.
+	}
+	return cmp.Or(contact.refusal, loginMismatch(c.agent.streams.logins, contact.Logins))
+}
+
+// refusedBrokers implements the field Refused of service.Service.
+func (s *streams) refusedBrokers() (all []apistreams.Broker) {
+	c := s.controller.Load()
+	if c == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, contact := range c.mu.contacts {
+		if contact.refusal != "" && time.Since(contact.at) < minAbsence {
+			all = append(all, apistreams.Broker{Name: contact.Name, ID: brokerID(contact.Name), Shards: []int32{}, Problem: "refused: " + contact.refusal})
+		}
+	}
+	return all
 }

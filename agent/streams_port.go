@@ -108,25 +108,10 @@ func sortConnection(ctx context.Context, socket net.Conn, replicas, brokers *sor
 		to = brokers
 	}
 	select {
-	case to.sockets <- &sortedConn{socket, first}:
+	case to.sockets <- &replayedConn{socket, first}:
 		keep()
 	case <-ctx.Done():
 	}
-}
-
-// sortedConn returns the byte that has been read from it.
-type sortedConn struct {
-	net.Conn
-	unread []byte
-}
-
-func (c *sortedConn) Read(p []byte) (int, error) {
-	if len(c.unread) == 0 {
-		return c.Conn.Read(p)
-	}
-	n := copy(p, c.unread)
-	c.unread = c.unread[n:]
-	return n, nil
 }
 
 // sortedListener accepts the connections of one protocol.

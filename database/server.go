@@ -165,7 +165,6 @@ func (s *Server) removeLocked(c *localCopy) {
 	s.listLocked()
 	c.reader.stop(errDatabaseDropped)
 	s.removing.Go(func() {
-		defer close(removed)
 		for c.connections.Load() > 0 {
 			s.sessions.terminate(errDatabaseDropped, func(d *database) bool { return d.localCopy == c })
 			_ = retry.Sleep(context.Background(), 20*time.Millisecond) // Its context never ends.
@@ -176,6 +175,7 @@ func (s *Server) removeLocked(c *localCopy) {
 		if err := c.close(false); err != nil {
 			c.log.Warn("removing the local copy of the dropped database", "err", err)
 		}
+		close(removed) // The next copy may be waiting for this with the mutex held.
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.mu.removed[c.id] == removed {

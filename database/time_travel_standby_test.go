@@ -26,3 +26,26 @@ func TestTimeTravelOnStandby(t *testing.T) {
 	c.nodes[0].replica().want("SELECT * FROM v"+then+" AS earlier, v", "1|3")
 	c.nodes[0].connectWith(ConnOptions{Database: "other", Replica: true}).want("TABLE u", "7")
 }
+
+func TestUndropWhileTheCopyIsRemoved(t *testing.T) {
+	c := newTestCluster(t, 2, inMemory(t))
+	next := c.nodes[1]
+	writer := c.primary.connect()
+	writer.exec("CREATE DATABASE other")
+	attached, err := next.attachReader("other") // It delays the removal of the standby's copy.
+	if err != nil {
+		t.Fatal(err)
+	}
+	writer.exec("DROP DATABASE other")
+	writer.Close()
+	c.await("the drop", func() bool { return len(next.copies()) == 1 })
+
+	c.switchTo(next)
+	undropped := next.background(t.Context(), "UNDROP DATABASE other")
+	c.await("the new copy", func() bool { return len(next.copies()) == 2 })
+	attached.connections.Add(-1)
+	if err := undropped(); err != nil {
+		t.Fatal(err)
+	}
+	next.connectWith(ConnOptions{Database: "other"}).want("SELECT current_database()", "other")
+}

@@ -49,7 +49,7 @@ func replicaFiles(ctx context.Context, d *connector.Definition, do func(context.
 	}
 	l, err := open(ctx, w.location)
 	if err == nil {
-		err = errors.Join(do(ctx, l.Store, l.root), l.Close())
+		err = errors.Join(do(ctx, lake.Lister{Store: l.Store}, l.root), l.Close())
 	}
 	return failed(err)
 }

@@ -47,7 +47,7 @@ func writeDatabase(d *connector.Definition) (connector.DatabaseTarget, error) {
 				if err := c.load(ctx); err != nil {
 					return err
 				}
-				return do(c.t.with(ctx), c.t.Store, c.t.root)
+				return do(c.t.with(ctx), lake.Lister{Store: c.t.Store}, c.t.root)
 			})
 		},
 		Alter: AlterTable}, d)

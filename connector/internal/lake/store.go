@@ -58,6 +58,19 @@ type Store interface {
 	Close() error
 }
 
+// Lister adapts a store for packages that do not import this one.
+type Lister struct{ Store }
+
+// Names returns the names of the files of a directory.
+func (l Lister) Names(ctx context.Context, folder string) ([]string, error) {
+	entries, err := l.List(ctx, folder, "")
+	names := make([]string, len(entries))
+	for i, e := range entries {
+		names[i] = e.Name
+	}
+	return names, err
+}
+
 // File is a file that supports random access.
 type File interface {
 	io.ReaderAt

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 
 	"github.com/zeebo/xxh3"
 
@@ -15,6 +16,7 @@ import (
 
 // Files is the storage of a table of a [Lake].
 type Files interface {
+	Names(ctx context.Context, folder string) ([]string, error)
 	Read(ctx context.Context, path string) ([]byte, error)
 	Set(ctx context.Context, path string, data []byte) error
 	Remove(ctx context.Context, path string) error
@@ -61,9 +63,14 @@ func (s *spool) save(ctx context.Context, files Files, root string) error {
 	return files.Set(ctx, root+spoolState, data)
 }
 
+// removeRuns also removes the files that a crash has left incomplete or uncounted. A file that remains is never read.
 func (s *spool) removeRuns(ctx context.Context, files Files, root string) {
-	for i := range s.Runs {
-		_ = files.Remove(ctx, s.path(root, i)) // A file that remains is never read.
+	names, _ := files.Names(ctx, root+strings.TrimSuffix(spoolFolder, "/"))
+	prefix := fmt.Sprintf("%d-", s.Began)
+	for _, name := range names {
+		if strings.HasPrefix(strings.TrimPrefix(name, "."), prefix) { // The name of an incomplete file begins with a dot.
+			_ = files.Remove(ctx, root+spoolFolder+name)
+		}
 	}
 }
 

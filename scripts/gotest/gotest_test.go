@@ -32,6 +32,21 @@ func TestOutputOfFailures(t *testing.T) {
 	}
 }
 
+func TestSummaryNamesHangingTests(t *testing.T) {
+	_, results := read(t, `
+		{"Action": "run", "Package": "a", "Test": "TestGood"}
+		{"Action": "pass", "Package": "a", "Test": "TestGood"}
+		{"Action": "run", "Package": "a", "Test": "TestWaits"}
+		{"Action": "pause", "Package": "a", "Test": "TestWaits"}
+		{"Action": "run", "Package": "a", "Test": "TestHangs"}
+		{"Action": "fail", "Package": "a"}`)
+	var got strings.Builder
+	summarise(&got, results)
+	if want := "FAIL a TestHangs\nFAIL a\n1 passed, 2 failed, 0 skipped\n"; got.String() != want {
+		t.Errorf("got\n%s\nwant\n%s", &got, want)
+	}
+}
+
 func TestSkips(t *testing.T) {
 	dir := t.TempDir()
 	for _, events := range []string{`

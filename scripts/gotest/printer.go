@@ -23,6 +23,7 @@ type printer struct {
 	out            io.Writer
 	packages, done int
 	output         map[string][]result // by package: the output of the package and of its tests that have not passed
+	running        []result
 	results        []result
 }
 
@@ -43,6 +44,10 @@ func (p *printer) read(events io.Reader) error {
 			if !strings.HasPrefix(e.Output, "=== ") {
 				p.output[e.Package] = append(p.output[e.Package], e)
 			}
+		case "run", "cont":
+			p.running = append(p.running, e)
+		case "pause":
+			p.stop(e)
 		case "pass", "fail", "skip":
 			p.finish(e)
 		}
@@ -52,6 +57,7 @@ func (p *printer) read(events io.Reader) error {
 func (p *printer) finish(r result) {
 	output := p.output[r.Package]
 	if r.Test != "" {
+		p.stop(r)
 		if r.Action != "fail" {
 			p.output[r.Package] = slices.DeleteFunc(output, func(line result) bool {
 				if line.Test == r.Test && r.Action == "skip" && !strings.Contains(line.Output, "--- SKIP") {
@@ -75,6 +81,7 @@ func (p *printer) finish(r result) {
 		for _, line := range output { // A test that has timed out or crashed has no result of its own.
 			fmt.Fprint(p.out, line.Output)
 		}
+		p.failRunning(r.Package)
 	case len(output) > 0 && strings.Contains(output[len(output)-1].Output, "(cached)"):
 		took = "cached"
 	}
@@ -84,6 +91,21 @@ func (p *printer) finish(r result) {
 		progress = fmt.Sprintf("[%3d/%d] ", p.done, p.packages)
 	}
 	fmt.Fprintf(p.out, "%s%s %s (%s)\n", progress, verdict, r.Package, took)
+}
+
+// stop records that a test is no longer running.
+func (p *printer) stop(r result) {
+	p.running = slices.DeleteFunc(p.running, func(other result) bool { return other.Test == r.Test && other.Package == r.Package })
+}
+
+// failRunning counts the tests as failed that were running when their package timed out or crashed, so that the summary names them.
+func (p *printer) failRunning(pkg string) {
+	for _, r := range p.running {
+		if r.Package == pkg {
+			r.Action = "fail"
+			p.results = append(p.results, r)
+		}
+	}
 }
 
 // summarise prints the failures, and counts the tests with their subtests.

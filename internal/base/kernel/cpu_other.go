@@ -1,0 +1,46 @@
+//go:build !amd64 || purego
+
+package kernel
+
+// vectors is false, so the routines below are never called.
+var vectors = false
+
+const noAssembly = "kernel: this build has no assembly"
+
+func addAVX2(dst, a, b []int64) bool { panic(noAssembly) }
+
+func subtractAVX2(dst, a, b []int64) bool { panic(noAssembly) }
+
+func multiplyAVX2(dst, a, b []int64) bool { panic(noAssembly) }
+
+func multiplyAddAVX2(dst, a []int64, factor, addend int64) bool { panic(noAssembly) }
+
+func sumAVX2(values []int64) (wrapped uint64, biased int64) { panic(noAssembly) }
+
+func minMaxAVX2(values []int64) (least, greatest int64) { panic(noAssembly) }
+
+func unpackAVX2(dst []uint32, src []byte, bit, width uint) uint32 { panic(noAssembly) }
+
+func widenAVX2(dst []int64, src []int32) { panic(noAssembly) }
+
+func gatherAVX2(dst, values []uint64, codes []uint32, last uint32) (done int) { panic(noAssembly) }
+
+func hashAVX2(dst []uint64, values []int64, seed uint64) { panic(noAssembly) }
+
+func hashMoreAVX2(hashes []uint64, values []int64) { panic(noAssembly) }
+
+func selectSpanAVX2(dst []int32, values []int64, low int64, span uint64) int { panic(noAssembly) }
+
+func selectSpan32AVX2(dst, values []int32, low int32, span uint32) int { panic(noAssembly) }
+
+func selectCompareAVX2(dst []int32, a, b []int64, equal, flipLess, flipGreater int) int {
+	panic(noAssembly)
+}
+
+func selectFlagsAVX2(dst []int32, flags []bool, want bool) int { panic(noAssembly) }
+
+func selectCodesAVX2(dst []int32, codes []uint32, accept []bool, last, lastLoad uint32) (n, done int) {
+	panic(noAssembly)
+}
+
+func asciiAVX2(b []byte) bool { panic(noAssembly) }

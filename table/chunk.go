@@ -3,6 +3,8 @@ package table
 import (
 	"slices"
 	"strings"
+
+	"github.com/weirflow/weir/internal/base/vectorform"
 )
 
 // Chunk is a columnar batch of rows. It is the record type where row types are known only at run time. The producer of
@@ -16,6 +18,9 @@ type Chunk struct {
 	// Gone holds the retraction flags: a flagged row cancels an equal row that was emitted earlier. nil means that no
 	// row is a retraction.
 	Gone []bool
+	// Lent is reserved for the SQL engine, which marks the chunks whose memory it reuses. It is false in every chunk that
+	// other code receives.
+	Lent bool `json:"-" msgpack:"-"`
 }
 
 // Back reports whether row i is a retraction.
@@ -40,6 +45,8 @@ type Vector struct {
 	Texts     []string
 	Numbers   []Number
 	Intervals []Span
+	// Form is reserved for the SQL engine, which encodes the vectors of lent chunks. Other code can ignore it.
+	Form vectorform.Form[Vector] `json:"-" msgpack:"-"`
 }
 
 // Null reports whether row i is NULL.

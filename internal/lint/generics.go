@@ -28,7 +28,7 @@ var genericLimits = map[string]int{
 	"shuffle/spill":    0,
 	"shuffle/wire":     20,
 	"sql/exec":         160, // streams of a program as tables, and results as streams
-	"sql/exec/base":    45,
+	"sql/exec/base":    55,
 	"sql/exec/opgraph": 35,
 	"state":            545,
 }

@@ -11,7 +11,7 @@ import (
 // folder belongs to the longest member that it is in: sdk/run to sdk/run, sdk/x
 // to sdk. What stands here stands in the map of ARCHITECTURE.md too.
 var layers = [][]string{
-	{"flow", "table", "api", "obs", "internal/lint", "internal/base/gate",
+	{"flow", "table", "api", "obs", "internal/lint", "internal/base/gate", "internal/base/vector", "internal/base/vectorform",
 		"internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
 		"internal/base/timetext", "internal/base/pgtime", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
 		"internal/base/unscaled", "internal/base/retry", "internal/base/scram", "internal/base/blockcodec", "internal/base/atomicfile",
@@ -41,6 +41,10 @@ var neighbours = map[[2]string]string{
 	{"internal/engine/commitgroup", "operator"}:              "the interface by which sinks commit together is not public API",
 	{"internal/engine/sharedsource", "operator"}:             "the interface by which scans share a source is not public API",
 	{"internal/backup", "streamlog/objectstore"}:             "a restore writes to weir:// without a cluster",
+	{"table", "internal/base/vectorform"}:                    "the encodings of vectors are not public API",
+	{"internal/base/vector", "internal/base/vectorform"}:     "the same",
+	{"internal/base/vector", "table"}:                        "the same",
+	{"internal/base/vector", "internal/base/invariants"}:     "builds with invariants overwrite lent memory",
 	{"cmd", "bench"}:                                         "`weir bench` runs the cases of bench and compares them with their floors",
 	{"api", "internal/base/unpack"}:                          "api/rpc checks the messages that it receives",
 	{"internal/base/mempool", "flow"}:                        "its errors have a code and a remedy",

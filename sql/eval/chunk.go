@@ -30,13 +30,48 @@ func CompileProjection(items []logical.Item) (_ ChunkFunc, err error) {
 		}
 	}
 	return func(c *table.Chunk) (table.Chunk, error) {
-		out := table.Chunk{Rows: c.Rows, Chosen: c.Chosen, Gone: c.Gone, Columns: make([]table.Vector, len(programs))}
+		out := table.Chunk{Rows: c.Rows, Chosen: c.Chosen, Gone: c.Gone, Lent: c.Lent, Columns: make([]table.Vector, len(programs))}
 		for i, p := range programs {
 			v, err := p(c, c.Chosen)
 			if err != nil {
 				return out, err
 			}
 			out.Columns[i] = *v
+		}
+		return out, nil
+	}, nil
+}
+
+// LendingFilter is like [Filter], but its result is lent until the next call.
+func LendingFilter(p Predicate) ChunkFunc {
+	return func(c *table.Chunk) (table.Chunk, error) {
+		rows, err := p(c, Selection(c))
+		out := *c
+		if len(rows) < c.Len() {
+			out.Chosen = Sized(rows, len(rows)) // nil would select all rows.
+			out.Lent = true
+		}
+		return out, err
+	}
+}
+
+// CompileLendingProjection is like [CompileProjection], but its result keeps encodings, and is lent until the next call.
+func CompileLendingProjection(items []logical.Item) (_ ChunkFunc, err error) {
+	programs := make([]Program, len(items))
+	for i, item := range items {
+		if programs[i], err = CompileEncoded(item.Expr); err != nil {
+			return nil, err
+		}
+	}
+	columns := make([]table.Vector, len(programs))
+	return func(c *table.Chunk) (table.Chunk, error) {
+		out := table.Chunk{Rows: c.Rows, Chosen: c.Chosen, Gone: c.Gone, Lent: true, Columns: columns}
+		for i, p := range programs {
+			v, err := p(c, c.Chosen)
+			if err != nil {
+				return out, err
+			}
+			columns[i] = *v
 		}
 		return out, nil
 	}, nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
@@ -22,8 +23,10 @@ type Program func(c *table.Chunk, rows []int32) (*table.Vector, error)
 func Compile(e logical.Expr, retained bool) (Program, error) {
 	switch e := e.(type) {
 	case *logical.Column:
-		i := e.Index
-		return func(c *table.Chunk, _ []int32) (*table.Vector, error) { return &c.Columns[i], nil }, nil
+		var flat vector.Buffer
+		return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+			return flat.Flat(&c.Columns[e.Index], rows, c.Rows), nil
+		}, nil
 	case *logical.Const:
 		return constant(e), nil
 	case *logical.Case:
@@ -32,6 +35,26 @@ func Compile(e logical.Expr, retained bool) (Program, error) {
 		return call(e, retained)
 	}
 	return nil, fmt.Errorf("eval: cannot compile an expression of type %T", e)
+}
+
+// CompileEncoded compiles an expression whose results may have any encoding, and are lent until the next call.
+func CompileEncoded(e logical.Expr) (Program, error) {
+	if column, ok := e.(*logical.Column); ok {
+		return func(c *table.Chunk, _ []int32) (*table.Vector, error) { return &c.Columns[column.Index], nil }, nil
+	}
+	return Compile(e, false)
+}
+
+// CompileAllEncoded calls [CompileEncoded] for each expression.
+func CompileAllEncoded(all []logical.Expr) ([]Program, error) {
+	out := make([]Program, len(all))
+	for i, e := range all {
+		var err error
+		if out[i], err = CompileEncoded(e); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
 }
 
 func CompileAll(all []logical.Expr) ([]Program, error) {

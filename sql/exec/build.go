@@ -94,6 +94,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 			return nil, err
 		}
 	}
+	bounded := !b.Op.Unbounded
 	switch n := b.Op.Node.(type) {
 	case *logical.Scan:
 		return b.scan(n)
@@ -103,7 +104,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 		if len(b.Op.StagesRead()) > 0 {
 			return join.BuildStageReader(b.Builder, b.stages, "filter")
 		}
-		return b.mapChunks("filter", func() (*chunkMap, error) { return newFilter(n) })
+		return b.mapChunks("filter", func() (*chunkMap, error) { return newFilter(n, bounded) })
 	case *logical.TemporalFilter:
 		return b.temporalFilter(n)
 	case *logical.MaterializeExprs:
@@ -114,7 +115,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 		if len(b.Op.StagesRead()) > 0 {
 			return join.BuildStageReader(b.Builder, b.stages, "select")
 		}
-		return b.mapChunks("select", func() (*chunkMap, error) { return newProject(n) })
+		return b.mapChunks("select", func() (*chunkMap, error) { return newProject(n, bounded) })
 	case *logical.Union:
 		return b.union()
 	case *logical.Expand:

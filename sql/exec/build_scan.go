@@ -123,7 +123,7 @@ func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime, bad
 	return b.Stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
 		Impl: &operator.Impl{
 			New: func() operator.Operator {
-				return gate(operator.NewSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole, Bad: bad,
+				return gate(newSource(operator.SourceConfig[table.Chunk]{Source: src, Watermark: t.strategy(&info), Whole: whole, Bad: bad,
 					Rows: func(c *table.Chunk) int { return c.Rows }}))
 			},
 			Source: &operator.SourceImpl{Assign: info.Assign, Enumerator: src.Enumerator, HoldBackfill: t.holdsBackfill(),

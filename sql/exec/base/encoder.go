@@ -4,6 +4,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/internal/base/prefetch"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
@@ -22,11 +23,14 @@ type RecordEncoder struct {
 	keyTypes []table.Type
 	nullKey  byte
 
-	columns []*table.Vector
-	buf     []byte
-	ends    []int
-	records []rowenc.Encoded
-	lines   []unsafe.Pointer
+	flat     vector.ChunkBuffer
+	flatKeys []vector.Buffer
+	key      []*table.Vector
+	columns  []*table.Vector
+	buf      []byte
+	ends     []int
+	records  []rowenc.Encoded
+	lines    []unsafe.Pointer
 }
 
 // NewRecordEncoder returns an encoder for rows and keys of some types. nullKey is the first byte of a key with NULL.
@@ -35,8 +39,15 @@ func NewRecordEncoder(types, keyTypes []table.Type, nullKey byte) RecordEncoder 
 }
 
 // Encode returns the records of the selected rows. The slice is valid until the next call, but its strings are not
-// reused.
+// reused. The chunk and the key may be lent and encoded.
 func (e *RecordEncoder) Encode(c *table.Chunk, key []*table.Vector) []rowenc.Encoded {
+	c = e.flat.Flat(c)
+	e.flatKeys = eval.Sized(e.flatKeys, len(key))
+	e.key = eval.Sized(e.key, len(key))
+	for i, k := range key {
+		e.key[i] = e.flatKeys[i].Flat(k, c.Chosen, c.Rows)
+	}
+	key = e.key
 	for i := range e.columns {
 		e.columns[i] = &c.Columns[i]
 	}
@@ -64,6 +75,7 @@ func (e *RecordEncoder) Encode(c *table.Chunk, key []*table.Vector) []rowenc.Enc
 		ends = append(ends, len(b))
 	}
 	clear(e.columns)
+	clear(e.key)
 	e.buf, e.ends, e.records = b, ends, rowenc.SplitRecords(e.records[:0], b, ends)
 	return e.records
 }

@@ -12,8 +12,8 @@ type Operator[Out any] struct {
 	transition
 	cdcInputs
 	stateTTL
-	Out   operator.Output[Out]
-	batch flow.Batch[table.Chunk]
+	Out    operator.Output[Out]
+	chunks ChunkOutlet // in front of Out, if that is an output of chunks
 	// Stopped indicates that the job is stopping before the end of its input. An operator that needs all of its input
 	// then emits nothing, and retains its state.
 	Stopped    bool
@@ -51,10 +51,14 @@ func (s *Operator[Out]) Open(ctx *operator.Context) error {
 
 // Outlet implements [operator.Operator].
 func (s *Operator[Out]) Outlet(p flow.Outlet) operator.Attacher {
-	if p == 0 {
-		return &s.Out
+	if p != 0 {
+		return nil
 	}
-	return nil
+	if out, ok := any(&s.Out).(*operator.Output[table.Chunk]); ok {
+		s.chunks.Out = out
+		return &s.chunks
+	}
+	return &s.Out
 }
 
 // Count adds the rows of a received chunk to the metrics. An exchange counts a chunk as one record, and so must the
@@ -67,7 +71,7 @@ func (s *Operator[Out]) Count(c *table.Chunk) {
 	}
 }
 
-// Send emits a chunk, unless it is empty.
+// Send emits a chunk, unless it is empty. A lent chunk is copied unless all receivers borrow it.
 func (s *Operator[Out]) Send(c table.Chunk) error {
 	n := c.Len()
 	if n == 0 {
@@ -77,6 +81,15 @@ func (s *Operator[Out]) Send(c table.Chunk) error {
 		return err
 	}
 	s.Metrics.RecordsOut.Add(int64(n))
-	s.batch.Values = append(s.batch.Values[:0], c)
-	return any(&s.Out).(*operator.Output[table.Chunk]).Send(&s.batch)
+	s.chunks.Out = any(&s.Out).(*operator.Output[table.Chunk])
+	return s.chunks.Send(c)
 }
+
+// Lend emits a chunk that has encoded vectors, or memory that will be reused.
+func (s *Operator[Out]) Lend(c table.Chunk) error {
+	c.Lent = true
+	return s.Send(c)
+}
+
+// Borrowed reports whether a lent chunk would be sent without a copy.
+func (s *Operator[Out]) Borrowed() bool { return s.chunks.Borrowed() }

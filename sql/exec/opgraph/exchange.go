@@ -50,6 +50,9 @@ func newExchangeEncoder(columns []table.Column, key []logical.Expr, nullKey byte
 
 func (p *exchangeEncoder) Inlet(flow.Port) any { return p }
 
+// Borrows implements [base.Borrower].
+func (*exchangeEncoder) Borrows() bool { return true }
+
 func (p *exchangeEncoder) Receive(b *flow.Batch[table.Chunk]) error {
 	for i := range b.Values {
 		c := &b.Values[i]

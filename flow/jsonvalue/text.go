@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/weirflow/weir/internal/base/kernel"
 )
 
 // text reads a string into the one at s.
@@ -55,34 +57,25 @@ const (
 // stringEnd finds the quote that ends the string from byte i on. ok is false if there is none,
 // or if the string holds what is not allowed: control characters, or bytes that are not UTF-8.
 func stringEnd(b []byte, i int) (end int, escaped, ok bool) {
-	from, plain := i, uint64(0) // bytes above 127 have their highest bit in it
+	if i+8 <= len(b) { // A short string does not repay the call of the kernel.
+		// A byte's highest bit is set in found if it is below ' ', above 127, a quote or a backslash.
+		// A borrow can set it for others behind such a one, and the first one counts.
+		v := binary.LittleEndian.Uint64(b[i:])
+		found := (v - ' '*lows | (v ^ '"'*lows - lows) | (v ^ '\\'*lows - lows) | v) & highs
+		if end := i + bits.TrailingZeros64(found)/8; end < len(b) && b[end] == '"' {
+			return end, false, true
+		}
+	}
 	for {
-		for ; i+8 <= len(b); i += 8 {
-			// A byte's highest bit is set in found if it is below ' ', a quote or a backslash.
-			// A borrow can set it for others behind such a one, and the first one counts.
-			v := binary.LittleEndian.Uint64(b[i:])
-			quote, slash := v^'"'*lows, v^'\\'*lows
-			found := ((v-' '*lows)&^v | (quote-lows)&^quote | (slash-lows)&^slash) & highs
-			if found != 0 {
-				first := bits.TrailingZeros64(found) / 8
-				plain |= v & (1<<(8*first) - 1)
-				i += first
-				break
-			}
-			plain |= v
-		}
-		for i < len(b) && b[i] != '"' && b[i] != '\\' && b[i] >= ' ' {
-			plain |= uint64(b[i])
-			i++
-		}
+		end, ascii := kernel.Unescaped(b, i)
 		switch {
-		case i >= len(b) || b[i] < ' ':
+		case end == len(b) || b[end] < ' ' || !ascii && !utf8.Valid(b[i:end]):
 			return 0, escaped, false
-		case b[i] == '"':
-			return i, escaped, plain&highs == 0 || utf8.Valid(b[from:i])
+		case b[end] == '"':
+			return end, escaped, true
 		}
 		escaped = true
-		i += 2 // a backslash, and what cannot end the string
+		i = end + 2 // a backslash, and what cannot end the string
 	}
 }
 

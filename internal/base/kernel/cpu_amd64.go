@@ -57,6 +57,12 @@ func hashAVX2(dst []uint64, values []int64, seed uint64)
 func hashMoreAVX2(hashes []uint64, values []int64)
 
 //go:noescape
+func spread32AVX2(values []uint32, nulls []bool, present int) int
+
+//go:noescape
+func spread64AVX2(values []uint64, nulls []bool, present int) int
+
+//go:noescape
 func selectSpanAVX2(dst []int32, values []int64, low int64, span uint64) int
 
 //go:noescape
@@ -72,4 +78,13 @@ func selectFlagsAVX2(dst []int32, flags []bool, want bool) int
 func selectCodesAVX2(dst []int32, codes []uint32, accept []bool, last, lastLoad uint32) (n, done int)
 
 //go:noescape
+func delimitersAVX2(dst []int32, text []byte, a, b, c byte) int
+
+//go:noescape
+func snappyAVX2(dst, src []byte, from, wordTag int) (written, read int)
+
+//go:noescape
 func asciiAVX2(b []byte) bool
+
+//go:noescape
+func unescapedAVX2(b []byte, from int) (end int, ascii bool)

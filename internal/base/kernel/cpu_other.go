@@ -29,6 +29,10 @@ func hashAVX2(dst []uint64, values []int64, seed uint64) { panic(noAssembly) }
 
 func hashMoreAVX2(hashes []uint64, values []int64) { panic(noAssembly) }
 
+func spread32AVX2(values []uint32, nulls []bool, present int) int { panic(noAssembly) }
+
+func spread64AVX2(values []uint64, nulls []bool, present int) int { panic(noAssembly) }
+
 func selectSpanAVX2(dst []int32, values []int64, low int64, span uint64) int { panic(noAssembly) }
 
 func selectSpan32AVX2(dst, values []int32, low int32, span uint32) int { panic(noAssembly) }
@@ -43,4 +47,10 @@ func selectCodesAVX2(dst []int32, codes []uint32, accept []bool, last, lastLoad 
 	panic(noAssembly)
 }
 
+func delimitersAVX2(dst []int32, text []byte, a, b, c byte) int { panic(noAssembly) }
+
+func snappyAVX2(dst, src []byte, from, wordTag int) (written, read int) { panic(noAssembly) }
+
 func asciiAVX2(b []byte) bool { panic(noAssembly) }
+
+func unescapedAVX2(b []byte, from int) (end int, ascii bool) { panic(noAssembly) }

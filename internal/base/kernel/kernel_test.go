@@ -6,6 +6,7 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"unsafe"
 )
@@ -67,6 +68,76 @@ func TestASCII(t *testing.T) {
 			b[i] ^= 128
 		}
 	})
+}
+
+func TestDelimiters(t *testing.T) {
+	property(t, func(t *trial) {
+		text := guarded(t, t.rows, func() byte { return byte(t.IntN(8) + 128*t.IntN(2)) })
+		var want []int32
+		for i, c := range text {
+			if c == 0 || c == 4 || c == 130 {
+				want = append(want, int32(i))
+			}
+		}
+		dst := guarded(t, t.rows, t.Int32)
+		sameSlice(t, "positions", dst[:Delimiters(dst, text, 0, 4, 130)], want)
+	})
+}
+
+func TestUnescaped(t *testing.T) {
+	property(t, func(t *trial) {
+		text := guarded(t, t.rows, func() byte {
+			if t.IntN(20) == 0 {
+				return byte(t.Uint32())
+			}
+			return " !#[]\x7f"[t.IntN(6)]
+		})
+		wantEnd := len(text)
+		wantASCII := true
+		for from := len(text) + 1; from >= 0; from-- {
+			switch {
+			case from >= len(text):
+			case text[from] < ' ' || text[from] == '"' || text[from] == '\\':
+				wantEnd = from
+				wantASCII = true
+			case text[from] >= 128:
+				wantASCII = false
+			}
+			end, ascii := Unescaped(text, from)
+			same(t, "end", end, wantEnd)
+			same(t, "ASCII", ascii, wantASCII)
+		}
+	})
+}
+
+func TestNulls(t *testing.T) {
+	property(t, func(t *trial) {
+		first := t.IntN(20)
+		src := guarded(t, t.rows/8+t.IntN(5), func() byte { return byte(t.Uint32() | t.Uint32()) })
+		nulls := guarded(t, t.rows, func() bool { return false })
+		present := ZeroBits(nulls, src, first)
+		for i, null := range nulls {
+			bit := first + i
+			same(t, "flag", null, bit/8 >= len(src) || src[bit/8]>>(bit%8)&1 == 0)
+		}
+		checkSpread(t, guarded(t, t.rows, t.Uint32), nulls, present)
+		checkSpread(t, t.integers(), nulls, present)
+	})
+}
+
+func checkSpread[T uint32 | int64](t *trial, values []T, nulls []bool, present int) {
+	want := make([]T, len(nulls))
+	n := 0
+	for i, null := range nulls {
+		if !null {
+			want[i] = values[n]
+			n++
+		}
+	}
+	same(t, "present", present, n)
+	Spread(values, nulls, present)
+	sameSlice(t, "values", values, want)
+	t.panics(func() { Spread(values, nulls, present+[]int{-9, -1, 1, 900}[t.IntN(4)]) })
 }
 
 func TestSelections(t *testing.T) {
@@ -224,7 +295,9 @@ func BenchmarkKernels(b *testing.B) {
 	dst := make([]int64, rows)
 	chosen := make([]int32, rows)
 	packed := make([]byte, 2*rows)
-	text := string(packed[:rows])
+	line := []byte(strings.Repeat("1234567,", rows/8))
+	text := string(line)
+	present := SelectFlags(chosen, flags, false)
 	for _, k := range []struct {
 		name string
 		run  func()
@@ -233,6 +306,10 @@ func BenchmarkKernels(b *testing.B) {
 		{"Widen", func() { Widen(dst, codes) }},
 		{"Gather", func() { Gather(dst, values, codes) }},
 		{"ASCII", func() { ASCII(text) }},
+		{"Delimiters", func() { Delimiters(chosen, line, ',', '\n', '"') }},
+		{"Unescaped", func() { Unescaped(line, 0) }},
+		{"Spread32", func() { Spread(chosen, flags, present) }},
+		{"Spread64", func() { Spread(dst, flags, present) }},
 		{"SelectRange", func() { SelectRange(chosen, values, 0, 500) }},
 		{"SelectRange32", func() { SelectRange32(chosen, codes, 0, 500) }},
 		{"SelectCompare", func() { SelectCompare(chosen, values, dst, Less) }},

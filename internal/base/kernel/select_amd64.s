@@ -194,3 +194,34 @@ end:
 	MOVQ R9, done+88(FP)
 	VZEROUPPER
 	RET
+
+// func delimitersAVX2(dst []int32, text []byte, a, b, c byte) int
+//
+// The number of bytes is a multiple of 32.
+TEXT ·delimitersAVX2(SB), NOSPLIT, $0-64
+	MOVQ dst_base+0(FP), DI
+	MOVQ text_base+24(FP), SI
+	MOVQ text_len+32(FP), CX
+	VPBROADCASTB a+48(FP), Y4
+	VPBROADCASTB b+49(FP), Y5
+	VPBROADCASTB c+50(FP), Y6
+	BEGIN
+
+loop:
+	VMOVDQU (SI), Y0
+	VPCMPEQB Y0, Y4, Y1
+	VPCMPEQB Y0, Y5, Y2
+	VPCMPEQB Y0, Y6, Y0
+	VPOR Y1, Y0, Y0
+	VPOR Y2, Y0, Y0
+	VPMOVMSKB Y0, DX
+	EMIT_BYTE
+	EMIT_BYTE
+	EMIT_BYTE
+	EMIT_BYTE
+	ADDQ $32, SI
+	SUBQ $32, CX
+	JNZ loop
+	MOVQ BX, ret+56(FP)
+	VZEROUPPER
+	RET

@@ -9,6 +9,7 @@ import (
 	"github.com/andybalholm/brotli"
 
 	"github.com/weirflow/weir/internal/base/blockcodec"
+	"github.com/weirflow/weir/internal/base/kernel"
 )
 
 // codec is CompressionKind of the specification.
@@ -44,7 +45,7 @@ func (d *decompressor) decompress(c codec, dst []byte) (int, error) {
 	case zlibCodec: // It is raw DEFLATE, without zlib's header.
 		return d.inflater.inflate(dst, src)
 	case snappyCodec:
-		return blockcodec.S2.Decompress(dst, src)
+		return kernel.Snappy(dst, src)
 	case lzoCodec:
 		return decodeLZO(dst, src)
 	case lz4Codec:

@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/weirflow/weir/internal/base/blockcodec"
+	"github.com/weirflow/weir/internal/base/kernel"
 )
 
 // Codec is how pages are packed.
@@ -57,7 +58,7 @@ func (c Codec) unpack(dst, src []byte) error {
 			n = len(src)
 		}
 	case Snappy:
-		n, err = blockcodec.S2.Decompress(dst, src)
+		n, err = kernel.Snappy(dst, src)
 	case Zstd:
 		n, err = blockcodec.Zstd.Decompress(dst, src)
 	case Gzip:

@@ -61,7 +61,7 @@ var sqlLayers = [][]string{
 	{"sql/sortkey", "sql/function"},
 	{"sql/logical", "sql/ordered"},
 	{"sql/eval"},
-	{"sql/bind", "sql/stateview"},
+	{"sql/bind", "sql/stateview", "sql/accumulator"},
 	{"sql/optimize", "sql/catalog"},
 	{"sql/physical"},
 	{"sql/legacy"},

@@ -37,24 +37,40 @@ var OwnKernel = map[string]func(*logical.AggregateCall) *ownKernel{
 	"single": extremeRow, "corr": covariance, "covar_samp": covariance, "covar_pop": covariance, "approx_percentile": sketch,
 }
 
-// variance stores the mean in Float, and the sum of squared deviations in the bits of Number.Low.
+// Spread is the mean of some numbers, and the sum of their squared deviations from it. A [Partial] has them in Float and
+// in the bits of Number.Low.
+type Spread struct{ Mean, Squares float64 }
+
+// SpreadOf returns the spread that a partial holds.
+func SpreadOf(p *Partial) Spread { return Spread{p.Float, math.Float64frombits(p.Number.Low)} }
+
+// Partial returns the spread of some rows as a partial.
+func (s Spread) Partial(rows int64) Partial {
+	return Partial{Rows: rows, Float: s.Mean, Number: table.Number{Low: math.Float64bits(s.Squares)}}
+}
+
+// With returns the spread of some rows and one more.
+func (s Spread) With(rows int64, x float64) Spread {
+	before := x - s.Mean
+	mean := s.Mean + before/float64(rows+1)
+	return Spread{mean, s.Squares + before*(x-mean)}
+}
+
+// Merged returns the spread of two sets of rows together.
+func (s Spread) Merged(rows int64, other Spread, otherRows int64) Spread {
+	n, m := float64(rows), float64(otherRows)
+	d := other.Mean - s.Mean
+	return Spread{s.Mean + d*m/(n+m), s.Squares + other.Squares + d*d*n*m/(n+m)}
+}
+
 func variance(a *logical.AggregateCall) *ownKernel {
-	squares := func(p *Partial) float64 { return math.Float64frombits(p.Number.Low) }
 	return &ownKernel{
 		Add: func(p *Partial, v *table.Vector, i int) error {
-			x, sum := v.Floats[i], squares(p)
-			p.Rows++
-			before := x - p.Float
-			p.Float += before / float64(p.Rows)
-			p.Number.Low = math.Float64bits(sum + before*(x-p.Float))
+			*p = SpreadOf(p).With(p.Rows, v.Floats[i]).Partial(p.Rows + 1)
 			return nil
 		},
 		Merge: func(p, other *Partial) error {
-			n, m := float64(p.Rows), float64(other.Rows)
-			d := other.Float - p.Float
-			p.Number.Low = math.Float64bits(squares(p) + squares(other) + d*d*n*m/(n+m))
-			p.Float += d * m / (n + m)
-			p.Rows += other.Rows
+			*p = SpreadOf(p).Merged(p.Rows, SpreadOf(other), other.Rows).Partial(p.Rows + other.Rows)
 			return nil
 		},
 		finish: func(p *Partial, to *table.Vector, i int) error {
@@ -66,7 +82,7 @@ func variance(a *logical.AggregateCall) *ownKernel {
 				to.SetNull(i, i+1)
 				return nil
 			}
-			to.Floats[i] = squares(p) / float64(n)
+			to.Floats[i] = SpreadOf(p).Squares / float64(n)
 			if strings.HasPrefix(a.Name, "stddev") {
 				to.Floats[i] = math.Sqrt(to.Floats[i])
 			}
@@ -110,11 +126,16 @@ type argumentDecoder struct {
 	compare func(c *table.Chunk, a, b int32) int
 }
 
-func newArgumentDecoder(a *logical.AggregateCall) argumentDecoder {
-	keys := a.OrderBy
-	if a.Distinct && keys == nil { // makes the result deterministic
-		keys = []logical.SortKey{{}}
+// ArgumentOrder returns the order in which an aggregate takes its packed rows, or nil for that of their arrival.
+func ArgumentOrder(a *logical.AggregateCall) []logical.SortKey {
+	if a.Distinct && a.OrderBy == nil { // makes the result deterministic
+		return []logical.SortKey{{}}
 	}
+	return a.OrderBy
+}
+
+func newArgumentDecoder(a *logical.AggregateCall) argumentDecoder {
+	keys := ArgumentOrder(a)
 	return argumentDecoder{types: a.ArgTypes, rows: rowenc.NewBuilder(a.ArgTypes), sorted: keys != nil, compare: CompareBy(keys, a.ArgTypes)}
 }
 
@@ -231,24 +252,51 @@ func CollectUpTo(a *logical.AggregateCall, most int64) *ownKernel {
 	}
 }
 
-// percentile computes percentile_cont or percentile_disc in linear time.
-func percentile(a *logical.AggregateCall, v *table.Vector, rows []int32, compare func(a, b int32) int, to *table.Vector, i int) {
+// PercentilePosition locates a percentile among ordered values.
+type PercentilePosition struct {
+	// Low and High are the indexes of the values between which it lies. They are equal or consecutive.
+	Low, High int
+	// Continuous reports that the percentile is interpolated.
+	Continuous bool
+	fraction   float64
+}
+
+// PercentileOf returns the position of percentile_cont or percentile_disc among n values.
+func PercentileOf(a *logical.AggregateCall, n int) PercentilePosition {
 	fraction := a.DirectArg.Value.Floats[0]
 	if a.Name == "percentile_disc" {
-		at := max(int(math.Ceil(fraction*float64(len(rows))))-1, 0)
-		selectNth(rows, at, compare)
-		function.Copy(a.ArgTypes[0].Kind.Store(), to, i, v, int(rows[at]))
-		return
+		at := max(int(math.Ceil(fraction*float64(n)))-1, 0)
+		return PercentilePosition{Low: at, High: at}
 	}
-	at := fraction * float64(len(rows)-1)
-	below := int(math.Floor(at))
-	selectNth(rows, below, compare)
-	low, high := v.Floats[rows[below]], v.Floats[rows[below]]
-	if at > float64(below) {
-		high = v.Floats[slices.MinFunc(rows[below+1:], compare)]
-	}
-	to.Floats[i] = low + (high-low)*(at-math.Floor(at))
+	at := fraction * float64(n-1)
+	return PercentilePosition{Low: int(at), High: int(math.Ceil(at)), Continuous: true, fraction: at - math.Floor(at)}
 }
+
+// Interpolate returns a continuous percentile, given the values at Low and High.
+func (p PercentilePosition) Interpolate(low, high float64) float64 {
+	return low + (high-low)*p.fraction
+}
+
+// percentile computes percentile_cont or percentile_disc in linear time.
+func percentile(a *logical.AggregateCall, v *table.Vector, rows []int32, compare func(a, b int32) int, to *table.Vector, i int) {
+	at := PercentileOf(a, len(rows))
+	selectNth(rows, at.Low, compare)
+	row := rows[at.Low]
+	function.Copy(a.ArgTypes[0].Kind.Store(), to, i, v, int(row))
+	if at.High > at.Low {
+		row = slices.MinFunc(rows[at.High:], compare)
+	}
+	if at.Continuous {
+		to.Floats[i] = at.Interpolate(to.Floats[i], v.Floats[row])
+	}
+}
+
+var (
+	// ErrLongResult is the error of a string_agg that exceeds [function.MaxString].
+	ErrLongResult = errors.New("the result would be longer than 256 MiB")
+	// ErrNullKey is the error of a jsonb_object_agg that receives NULL as a key.
+	ErrNullKey = errors.New("the key of a JSON object must not be NULL")
+)
 
 // collected computes an aggregate over sorted rows.
 func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.Type, to *table.Vector, i int) error {
@@ -264,7 +312,7 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 			}
 			b.WriteString(v.Texts[row])
 			if b.Len() > function.MaxString {
-				return errors.New("the result would be longer than 256 MiB")
+				return ErrLongResult
 			}
 		}
 		to.Texts[i] = b.String()
@@ -287,7 +335,7 @@ func collected(a *logical.AggregateCall, c *table.Chunk, rows []int32, t table.T
 		var o function.Object
 		for _, row := range rows {
 			if v.Null(int(row)) {
-				return errors.New("the key of a JSON object must not be NULL")
+				return ErrNullKey
 			}
 			o.Set(v.Texts[row], function.JSONOrNull(&c.Columns[1], int(row)))
 		}

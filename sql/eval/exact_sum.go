@@ -25,6 +25,13 @@ type ExactSum struct {
 
 const hugeUnit = 0x1p1000
 
+// Set makes s a copy of another sum, and reuses its memory.
+func (s *ExactSum) Set(other *ExactSum) {
+	terms := append(s.terms[:0], other.terms...)
+	*s = *other
+	s.terms = terms
+}
+
 // Change adds x if sign is 1, and subtracts it if sign is -1.
 func (s *ExactSum) Change(x float64, sign int64) {
 	switch {

@@ -55,6 +55,12 @@ func (s *Sorter) Sort(ctx context.Context) (*Iterator, error) {
 	return newIterator(append(s.sources(s.runs), s.buffer.sorted())), nil
 }
 
+// Reset is like Close, but retains the memory of the buffer.
+func (s *Sorter) Reset() error {
+	s.buffer.Reset()
+	return s.Runs.Close()
+}
+
 // Close discards the entries and the files. The sorter can then be used again.
 func (s *Sorter) Close() error {
 	s.buffer = Buffer{}

@@ -67,14 +67,8 @@ func (l *InputLog) KeyGroups() int {
 	if l.groups != nil {
 		return len(l.groups)
 	}
-	l.groups = make([]logGroup, l.owned.Len())
-	for n, missing := 0, len(l.groups); missing > 0; n++ {
-		key := strconv.Itoa(n)
-		hash := base.HashKey(key)
-		if g := flow.KeyGroupOf(hash, l.maxParallelism); l.owned.Contains(g) && l.groups[g-l.owned.First].key == "" {
-			l.groups[g-l.owned.First] = logGroup{key: key, hash: hash}
-			missing--
-		}
+	for _, key := range KeyGroupKeys(l.maxParallelism)[l.owned.First:l.owned.End] {
+		l.groups = append(l.groups, logGroup{key: key, hash: base.HashKey(key)})
 	}
 	return len(l.groups)
 }

@@ -65,7 +65,7 @@ var sqlLayers = [][]string{
 	{"sql/optimize", "sql/catalog"},
 	{"sql/physical"},
 	{"sql/legacy"},
-	{"sql/exec/base", "sql/exec/grouptable", "sql/exec/hashkey"},
+	{"sql/exec/base", "sql/exec/block", "sql/exec/grouptable", "sql/exec/hashkey"},
 	{"sql/exec/opgraph", "sql/exec/recordstore", "sql/exec/optest"},
 	{"sql/exec/sort", "sql/exec/topn", "sql/exec/aggregate", "sql/exec/join", "sql/exec/lookup"},
 	{"sql/exec/timeorder"},

@@ -68,6 +68,7 @@ func (r *rewriter) vertex(v *vertex) *physical.Operator {
 	case v.restart, v.inserted:
 		o.StateID = r.newID(v.op)
 	case r.isStaged[v.op] != "": // It differs from the stored operator only in names.
+		o.Blocks = v.stored.Blocks
 		o.StateID = v.stored.StateID
 	case !isSource(v.op):
 		return r.graft(v, o.Inputs)

@@ -45,6 +45,8 @@ func (b *builder) aggregate(n *logical.Aggregate) (*Operator, error) {
 		o.Kind = WindowAggregate
 	case o.Inputs[0].From.Unbounded:
 		o.Kind = GroupAggregate
+	default:
+		o.Blocks = b.legacy == nil
 	}
 	if len(n.Keys) == 0 {
 		o.Parallelism = 1

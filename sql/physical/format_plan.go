@@ -127,6 +127,9 @@ func choiceFields(m *message, o *Operator) {
 	if is(Sort, Rank, Over) {
 		field(m, "transient", &o.Transient, boolean)
 	}
+	if is(HashAggregate) {
+		field(m, "blocks", &o.Blocks, boolean)
+	}
 	if is(TopN) {
 		field(m, "monotonic", &o.Monotonic, boolean)
 	}

@@ -45,6 +45,8 @@ type Operator struct {
 	// Sliced indicates that a WindowAggregate stores slices of time instead of windows: see [Slicing]. Its WindowAssign
 	// is marked too, and emits each row once, with the start of its slice in all three window columns.
 	Sliced bool
+	// Blocks indicates that a HashAggregate exchanges and stores blocks of groups, and not one record for each group.
+	Blocks bool
 	// Monotonic indicates that the input of a TopN replaces each retracted row by one that sorts earlier. The operator
 	// then stores only the first rows of a partition.
 	Monotonic bool

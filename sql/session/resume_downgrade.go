@@ -20,6 +20,7 @@ func (q jobSQL) restorable(s host.State) jobSQL {
 		}
 		for _, op := range p.Operators {
 			op.Sliced = false
+			op.Blocks = false
 		}
 		return p, nil
 	}

@@ -19,13 +19,18 @@ func Build(b *opgraph.Builder, n *logical.Aggregate) ([]graph.Edge, error) {
 	if b.Op.Kind != physical.HashAggregate {
 		return buildStream(b, n)
 	}
-	local, err := opgraph.Chained(b, "combine", localAggregate, b.Input(0),
-		func() (*partialAggregate, error) { return newPartialAggregate(n) })
+	first, final, err := hashSpecs(n, b.Op.Blocks)
 	if err != nil {
 		return nil, err
 	}
-	checkpoints, states := b.Checkpoints, b.BatchStates(hashAggregateStates...)
-	return b.Keyed("group", b.ByKey(local), states, func() operator.Operator { return newHashAggregate(n, checkpoints) }), nil
+	local, err := opgraph.Chained(b, "combine", localAggregate, b.Input(0),
+		func() (*partialAggregate, error) { return newPartialAggregate(first) })
+	if err != nil {
+		return nil, err
+	}
+	checkpoints := b.Checkpoints
+	return b.Keyed("group", b.ByKey(local), b.BatchStates(hashAggregateStates...),
+		func() operator.Operator { return &hashAggregate{spec: final, checkpoints: checkpoints} }), nil
 }
 
 // BuildExtremumFilter builds an ExtremumFilter.

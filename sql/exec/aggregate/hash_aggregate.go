@@ -1,64 +1,65 @@
 package aggregate
 
 import (
+	"runtime"
 	"slices"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/internal/base/spillfile"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/accumulator"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/recordstore"
-	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
 )
 
-// hashAggregate is the final phase of a bounded aggregation. It merges partial results and emits the groups at the end
-// of its input.
-//
-// The row of an input record is the length-prefixed spelling of its key, followed by an [eval.Partial] for each
-// aggregate. For DISTINCT aggregates see distinctSet.
-//
-// When memory is full, the groups in memory are still updated, and the records of other groups are partitioned. Each
-// partition is then aggregated in the same way. If accumulators can grow, the groups in memory are partitioned too.
+// hashAggregate is the final phase of a bounded aggregation. It merges blocks, and emits the groups at the end of its
+// input. In a job with checkpoints it also appends the blocks to an input log.
 type hashAggregate struct {
 	base.Operator[table.Chunk]
+	spec        *hashSpec
 	checkpoints bool
-	keys        int
-	aggregates  []*eval.AggregateFunction
-	output      *rowenc.Builder
-	memory      *mempool.Reservation
-	hashes      []flow.Hash
-	partial     eval.Partial
-
-	groups   groupTable
-	distinct distinctSet
-	// full reports that no group or distinct value is added to memory until the current pass ends.
-	full     bool
-	overflow *recordstore.Partitions
+	mergers     []*blockMerger // by tag; nil after the end of the input
+	// deferred has the accumulators of spec.deferred for the groups that are about to be emitted.
+	deferred *accumulator.Set
+	records  *recordReader // nil if the input has blocks
 
 	log      *recordstore.InputLog
 	legacy   legacyGroups
 	restored bool
+
+	hashes    []flow.Hash
+	rows, ids []int32
+	output    []table.Vector
 }
 
-func newHashAggregate(n *logical.Aggregate, checkpoints bool) *hashAggregate {
-	a := &hashAggregate{checkpoints: checkpoints, keys: len(n.Keys), output: rowenc.NewBuilder(logical.ColumnTypes(n.Columns()))}
-	for _, call := range n.Aggregates {
-		a.aggregates = append(a.aggregates, eval.AggregateOf(call))
-	}
-	a.groups = newGroupTable(a.aggregates)
-	a.distinct.sets = distinctSets(n.Aggregates)
-	return a
-}
-
-func (a *hashAggregate) Open(ctx *operator.Context) (err error) {
+func (a *hashAggregate) Open(ctx *operator.Context) error {
 	if err := a.Operator.Open(ctx); err != nil {
 		return err
 	}
-	a.memory = mempool.Reserve(ctx.Task.Context(), "the hash aggregation", "")
-	a.overflow = recordstore.NewPartitions(ctx, 0)
+	env := mergeEnv{ctx: ctx.Task.Context(), dir: spillfile.Dir{FS: ctx.Batch.FS, Path: ctx.Batch.Dir}, limits: &a.spec.limits,
+		keyGroups: ctx.MaxParallelism}
+	sets, err := a.spec.newSets()
+	if err != nil {
+		return err
+	}
+	a.mergers = []*blockMerger{newBlockMerger(env, sets[0], a.emitGroups)}
+	for _, set := range sets[1:] {
+		m := newBlockMerger(env, set, a.aggregateValues)
+		if len(a.spec.Keys) == 0 {
+			m.workers = runtime.GOMAXPROCS(0)
+		}
+		a.mergers = append(a.mergers, m)
+	}
+	a.mergers[0].values = a.mergers[1:]
+	if a.spec.form == receivesRecords {
+		a.records = newRecordReader(a.spec, a.mergers[0])
+	}
+	if a.deferred, err = accumulator.New(a.spec.callsAt(a.spec.deferred), accumulator.Options{Context: env.ctx, Dir: env.dir}); err != nil {
+		return err
+	}
 	if a.log, err = recordstore.OpenInputLog(ctx, a.checkpoints); err != nil || a.log == nil {
 		return err
 	}
@@ -72,24 +73,15 @@ func (a *hashAggregate) Receive(b *flow.Batch[rowenc.Encoded]) error {
 	if err := a.restore(); err != nil {
 		return err
 	}
-	hashes := b.Hashes
-	if len(hashes) != len(b.Values) {
-		hashes = a.hashesOf(b.Values)
-	}
 	if a.log != nil {
-		a.log.Append(0, b.Values, hashes)
+		a.appendToLog(b.Values...)
 	}
-	return a.add(b.Values, hashes)
+	return a.add(b.Values)
 }
 
-// hashesOf returns a slice that is valid until the next call.
-func (a *hashAggregate) hashesOf(records []rowenc.Encoded) []flow.Hash {
+func (a *hashAggregate) appendToLog(records ...rowenc.Encoded) {
 	a.hashes = base.HashRecords(records, a.hashes[:0])
-	return a.hashes
-}
-
-func (a *hashAggregate) addUnhashed(records []rowenc.Encoded) error {
-	return a.add(records, a.hashesOf(records))
+	a.log.Append(0, records, a.hashes)
 }
 
 // restore rebuilds the groups from the log, once.
@@ -98,118 +90,55 @@ func (a *hashAggregate) restore() error {
 		return nil
 	}
 	a.restored = true
-	a.legacy.migrate(a.log, len(a.aggregates), a.keys == 0)
-	return a.log.Replay(func(_ int, records []rowenc.Encoded) error { return a.addUnhashed(records) })
+	a.legacy.migrate(a.log, len(a.spec.Aggregates), len(a.spec.Keys) == 0)
+	return a.log.Replay(func(_ int, records []rowenc.Encoded) error { return a.add(records) })
 }
 
-func (a *hashAggregate) add(records []rowenc.Encoded, hashes []flow.Hash) error {
-	for i, h := range hashes {
-		if i%prefetchDistance == 0 {
-			a.groups.prefetch(hashes[i:min(i+prefetchDistance, len(hashes))])
-		}
-		r := &records[i]
-		spelling, row := rowenc.CutText(r.Row)
-		id := a.groups.group(h, r.Key, spelling, !a.full)
-		if id < 0 {
-			a.overflow.Add(h, r)
-			continue
-		}
-		for j, f := range a.aggregates {
-			var err error
-			row = a.partial.Read(row)
-			switch {
-			case f.Distinct && a.partial.Rows <= 0:
-				err = a.addDistinct(id, j, &a.partial)
-			case a.partial.Rows != 0:
-				err = a.groups.merge(id, j, &a.partial)
-			}
-			if err != nil {
-				return err
-			}
-		}
+func (a *hashAggregate) add(records []rowenc.Encoded) error {
+	if a.records != nil {
+		return a.records.read(records)
 	}
-	if err := a.countPending(); err != nil {
-		return err
-	}
-	return a.reserve()
-}
-
-// reserve accounts for the memory in use, and starts to spill if it is refused.
-func (a *hashAggregate) reserve() error {
-	size := a.groups.size() + a.distinct.size()
-	switch {
-	case a.full || a.overflow.Depth() == recordstore.MaxPartitionDepth:
-		a.memory.Set(size)
-	case !a.memory.TryResize(size):
-		a.full = true
-		if a.groups.len() > 1 && slices.ContainsFunc(a.aggregates, retainsInput) {
-			err := a.export(func(records []rowenc.Encoded) error { return a.overflow.AddAll(records, nil, nil) })
-			a.clear()
+	for _, r := range records {
+		tag, _ := blockHead(r.Row)
+		if err := a.mergers[tag].receive(int(flow.KeyGroupOf(base.HashKey(r.Key), a.MaxParallelism)), r.Row); err != nil {
 			return err
 		}
-	}
-	if err := a.distinct.trim(); err != nil {
-		return err
-	}
-	return a.overflow.Trim(nil)
-}
-
-func (a *hashAggregate) clear() {
-	a.groups = newGroupTable(a.aggregates)
-	a.distinct.clear()
-	a.memory.Free()
-}
-
-// export passes the contents of memory to a function as records from which add rebuilds them.
-func (a *hashAggregate) export(to func([]rowenc.Encoded) error) error {
-	var buf []byte
-	var ends []int
-	var records []rowenc.Encoded
-	for i, total := 0, a.groups.len()+a.distinct.seen.len(); i < total; i++ {
-		id := i
-		name := ""
-		bits := uint64(0)
-		if i >= a.groups.len() {
-			id, name, bits = a.distinct.entry(i - a.groups.len())
-		}
-		key, spelling := a.groups.get(id)
-		buf = append(buf, key...)
-		ends = append(ends, len(buf))
-		buf = rowenc.AppendText(buf, spelling)
-		if name != "" {
-			buf = appendCounted(buf, len(a.aggregates), name, bits)
-		} else {
-			for j := range a.aggregates {
-				buf = a.groups.load(id, j).Append(buf)
-			}
-		}
-		ends = append(ends, len(buf))
-		if len(buf) < recordstore.MinPartitionBytes && i < total-1 {
-			continue
-		}
-		records = rowenc.SplitRecords(records[:0], buf, ends)
-		if err := to(records); err != nil {
-			return err
-		}
-		buf = buf[:0]
-		ends = ends[:0]
 	}
 	return nil
+}
+
+func (a *hashAggregate) Barrier(flow.Barrier) (_ []byte, err error) {
+	if a.log != nil && a.spec.form == usesBlocks {
+		err = a.compactLog()
+	}
+	a.log.Flush()
+	return nil, err
 }
 
 // logCompaction is how many times larger than the groups the log may grow before the groups replace it.
 const logCompaction = 4
 
-func (a *hashAggregate) Barrier(flow.Barrier) (_ []byte, err error) {
-	if a.log != nil && !a.full && a.log.Appended() > logCompaction*(a.groups.size()+a.distinct.size()) {
-		a.log.Clear()
-		err = a.export(func(records []rowenc.Encoded) error {
-			a.log.Append(0, records, a.hashesOf(records))
+func (a *hashAggregate) compactLog() error {
+	mergers := slices.DeleteFunc(slices.Clone(a.mergers), func(m *blockMerger) bool { return !a.spec.hasBlocks(m.groups.tag) })
+	var size int64
+	for _, m := range mergers {
+		size += m.size()
+	}
+	if len(mergers) == 0 || a.log.Appended() <= logCompaction*size {
+		return nil
+	}
+	a.log.Clear()
+	routes := recordstore.KeyGroupKeys(a.MaxParallelism)
+	for _, m := range mergers {
+		err := m.export(func(keyGroup int, block string) error {
+			a.appendToLog(rowenc.Encoded{Key: routes[keyGroup], Row: block})
 			return nil
 		})
+		if err != nil {
+			return err
+		}
 	}
-	a.log.Flush()
-	return nil, err
+	return nil
 }
 
 // Watermark holds back event time until the result has been emitted.
@@ -225,71 +154,116 @@ func (a *hashAggregate) emitResult() error {
 		return err
 	}
 	a.log.Clear()
-	if a.keys == 0 {
+	if len(a.spec.Keys) == 0 {
 		if a.log.MarkFinished() {
 			return nil
 		}
-		a.groups.group(base.HashKey(""), "", "", true) // Without GROUP BY there is a group even if there are no rows.
+		a.mergers[0].groups.find(nil, eval.FirstRows[:1], false) // Without GROUP BY there is a group even if there are no rows.
 	}
-	if err := a.finishPass(); err != nil {
+	if err := a.mergers[0].finish(); err != nil {
 		return err
 	}
-	return a.Send(a.output.Take())
+	return a.Close() // The job may run for much longer.
 }
 
-// finishPass emits the groups in memory, and then those of each partition.
-func (a *hashAggregate) finishPass() error {
-	overflow := a.overflow
-	defer overflow.Close()
-	if err := a.finishDistinct(); err != nil {
-		return err
-	}
-	if err := a.emitGroups(); err != nil {
-		return err
-	}
-	for i := range recordstore.PartitionCount {
-		if _, records := overflow.Size(i); records == 0 {
-			continue
+// aggregateValues adds a set of values to the deferred aggregates of their groups.
+func (a *hashAggregate) aggregateValues(values *groupSet) (err error) {
+	a.deferred.Grow(a.mergers[0].groups.table.Len())
+	for from, to := range inChunks(values.table.Len()) {
+		columns := values.table.Keys(from, to)
+		rows := eval.FirstRows[:to-from]
+		switch {
+		case !values.list:
+			err = a.aggregateDistinct(values, from, columns, rows)
+		case a.records != nil:
+			err = a.records.mergeDeferred(a.deferred, columns)
+		default:
+			err = a.deferred.Update(columns[1:], rows, a.ownersOf(columns, rows))
 		}
-		a.full, a.overflow = false, recordstore.NewPartitions(a.Context, overflow.Depth()+1)
-		if err := overflow.Read(a.Task.Context(), i, a.addUnhashed); err != nil {
-			return err
-		}
-		if err := a.finishPass(); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a *hashAggregate) emitGroups() error {
-	defer a.clear()
-	a.groups.slots = nil
-	b := a.output
-	for id := range a.groups.len() {
-		key, spelling := a.groups.get(id)
-		if spelling == "" {
-			spelling = key
-		}
-		b.Read(spelling, 0, a.keys)
-		for j, f := range a.aggregates {
-			v := &b.Columns[a.keys+j]
-			if err := f.Finish(a.groups.load(id, j), v, v.Grow(f.DataType.Kind.Store())); err != nil {
-				return err
-			}
-		}
-		b.Rows++
-		if b.Rows == eval.RowsPerChunk {
-			if err := a.Send(b.Take()); err != nil {
-				return err
-			}
-		}
+// ownersOf returns the groups of some values.
+func (a *hashAggregate) ownersOf(columns []*table.Vector, rows []int32) []int32 {
+	a.ids = eval.Sized(a.ids, len(rows))
+	owners := columns[0].Integers
+	for i, row := range rows {
+		a.ids[i] = int32(owners[row])
 	}
-	return a.Send(b.Take())
+	return a.ids
+}
+
+func (a *hashAggregate) aggregateDistinct(values *groupSet, from int, columns []*table.Vector, rows []int32) error {
+	marks, _, err := values.states.Finish(from)
+	for bit := 0; bit < len(values.members) && err == nil; bit++ {
+		some := a.marked(marks, bit, rows)
+		err = a.deferred.UpdateDistinct(slices.Index(a.spec.deferred, values.members[bit]), columns[1], some, a.ownersOf(columns, some))
+	}
+	return err
+}
+
+// marked returns the distinct values that a member of their set has to add: see [hashSpec.markCalls].
+func (a *hashAggregate) marked(marks []*table.Vector, bit int, rows []int32) []int32 {
+	if len(marks) == 0 {
+		return rows
+	}
+	a.rows = eval.Sized(a.rows, len(rows))
+	n := 0
+	for _, row := range rows {
+		mark := marks[0].Integers[row]
+		if len(marks) > 1 {
+			mark &^= marks[1].Integers[row]
+		}
+		a.rows[n] = row
+		n += int(mark >> bit & 1)
+	}
+	return a.rows[:n]
+}
+
+func (a *hashAggregate) emitGroups(groups *groupSet) error {
+	defer a.deferred.Reset()
+	a.deferred.Grow(groups.table.Len())
+	a.output = eval.Sized(a.output, len(a.spec.Keys)+len(a.spec.Aggregates))
+	results := a.output[len(a.spec.Keys):]
+	for from := 0; from < groups.table.Len(); {
+		deferred, n, err := a.deferred.Finish(from) // Only these can make a chunk shorter.
+		if err != nil {
+			return err
+		}
+		merged, _, err := groups.states.Finish(from)
+		if err != nil {
+			return err
+		}
+		for i, v := range groups.table.Keys(from, from+n) {
+			a.output[i] = *v
+		}
+		for i, v := range deferred {
+			results[a.spec.deferred[i]] = *v
+		}
+		for i, v := range merged {
+			results[a.spec.merged[i]] = *v
+		}
+		if err := a.Lend(table.Chunk{Rows: n, Columns: a.output}); err != nil {
+			return err
+		}
+		from += n
+	}
+	return nil
 }
 
 func (a *hashAggregate) Close() error {
-	a.overflow.Close()
-	a.clear()
+	for _, m := range a.mergers {
+		m.close()
+	}
+	if a.deferred != nil {
+		a.deferred.Free()
+	}
+	clear(a.output)
+	a.mergers = nil
+	a.records = nil
 	return nil
 }

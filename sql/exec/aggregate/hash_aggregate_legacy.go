@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"encoding/binary"
 	"reflect"
 	"unsafe"
 
@@ -70,4 +71,18 @@ func (l *legacyGroups) migrate(log *recordstore.InputLog, aggregates int, global
 		row = appendCounted(rowenc.AppendText(row[:0], ""), aggregates, *(*string)(name), *(*uint64)(bits))
 		add(h, *(*string)(key))
 	})
+}
+
+// appendCounted appends the partial results of a record that marks one value as counted.
+func appendCounted(b []byte, aggregates int, name string, bits uint64) []byte {
+	owner := int(name[0]) | int(name[1])<<8
+	for j := range aggregates {
+		var p eval.Partial
+		if j == owner {
+			p.Rows = countedValue
+			p.Values = []string{string(binary.AppendUvarint(nil, bits)) + name}
+		}
+		b = p.Append(b)
+	}
+	return b
 }

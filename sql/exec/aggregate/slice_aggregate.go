@@ -236,3 +236,6 @@ func (o *sliceAggregate) entry(slice int64, part uint32) string {
 	}
 	return rowenc.Lent(o.buf)
 }
+
+// prefetchDistance is the number of records whose state is prefetched together.
+const prefetchDistance = 32

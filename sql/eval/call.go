@@ -3,88 +3,186 @@ package eval
 import (
 	"fmt"
 	"runtime/debug"
+	"slices"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/table"
 )
 
 // call compiles a call of a function or an operator.
-func call(e *logical.Call, retained bool) (Program, error) {
-	if e.UDF != nil {
-		return userCall(e, retained)
-	}
-	// These have no kernel: they evaluate arguments lazily, or work on whole vectors.
-	switch e.Name {
-	case "and", "or":
-		return andOr(e, retained)
-	case "is null":
-		return isNull(e, retained)
-	case "is distinct from", "is not distinct from":
-		return distinct(e, retained)
-	case "in":
-		return in(e, retained)
-	case "coalesce":
-		return coalesce(e, retained)
-	}
-	args, err := CompileAll(e.Args)
+func (k compiler) call(e *logical.Call) (Program, error) {
+	args, err := k.operands(e)
 	if err != nil {
 		return nil, err
 	}
-	f := function.Lookup(e.Name)
+	// These need no kernel: they evaluate arguments lazily, or work on whole vectors.
+	switch {
+	case e.UDF != nil:
+		return k.userCall(e, args), nil
+	case e.Name == "and" || e.Name == "or":
+		return andOr(e, args), nil
+	case e.Name == "is null":
+		return isNull(args), nil
+	case e.Name == "is distinct from" || e.Name == "is not distinct from":
+		return distinct(e, args), nil
+	case e.Name == "in" && len(args) == 1:
+		return inConstants(e, args), nil
+	case e.Name == "in":
+		return in(e, args), nil
+	case e.Name == "coalesce":
+		return coalesce(e, args), nil
+	case e.Name == "nullif":
+		return nullIf(e, args), nil
+	case function.Meets[e.Name] != nil:
+		return newComparison(e.Name, e, args).values(), nil
+	}
+	return k.kernelCall(e, args)
+}
+
+// functionCall evaluates a function of the registry: with its loop if possible, and otherwise row by row.
+type functionCall struct {
+	call     *logical.Call
+	function *function.Function
+	args     operands
+	kernel   function.Kernel
+	loop     function.Loop // or nil
+
+	vectors  []*table.Vector
+	out      vector.Buffer
+	live     []int32
+	strings  vector.Arena
+	lends    bool // the memory of strings is reused
+	expanded int64
+	// compacted has a buffer for each argument of the loop, and one for its result.
+	compacted []vector.Buffer
+}
+
+func (k compiler) kernelCall(e *logical.Call, args operands) (_ Program, err error) {
+	f := &functionCall{call: e, function: function.Lookup(e.Name), args: args, lends: k.lends, vectors: make([]*table.Vector, len(args))}
 	described := e.Described()
-	var kernel function.Kernel
-	if f != nil {
-		if kernel, err = f.KernelFor(described); err != nil {
+	described.Strings = &f.strings
+	if f.function != nil {
+		if f.kernel, err = f.function.KernelFor(described); err != nil {
 			return nil, err
 		}
 	}
-	if kernel == nil {
+	if f.kernel == nil {
 		return nil, fmt.Errorf("%s: the plan calls %q, which this release does not implement", e.At(), e.Name)
 	}
-	loop := function.LoopOf(described)
-	strict := !f.CalledOnNull
-	out := output{store: e.DataType.Kind.Store(), retained: retained}
-	vectors := make([]*table.Vector, len(args))
-	var nulls []bool
-	var expanded int64
-	if f.Expands && out.store == table.InTexts {
-		kernel = withinMemory(kernel, &expanded)
+	if f.function.Expands && e.DataType.Kind.Store() == table.InTexts {
+		f.kernel = withinMemory(f.kernel, &f.expanded)
 	}
-	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
-		expanded = 0
-		hasNulls := false
-		for i, a := range args {
-			v, err := a(c, rows)
-			if err != nil {
-				return nil, err
-			}
-			vectors[i] = v
-			hasNulls = hasNulls || v.Nulls != nil
-		}
-		to := out.of(c.Rows)
-		if hasNulls && strict {
-			if retained || len(nulls) < c.Rows {
-				nulls = make([]bool, c.Rows)
-			}
-			to.Nulls = nulls[:c.Rows]
-			mergeNulls(to.Nulls, vectors)
-		}
-		if loop != nil && (rows == nil || len(rows) > c.Rows/4) && loop(vectors, to, c.Rows) {
+	f.loop = function.LoopOf(described)
+	return f.evaluate, nil
+}
+
+func (f *functionCall) evaluate(c *table.Chunk, rows []int32) (*table.Vector, error) {
+	if err := f.args.evaluate(c, rows); err != nil {
+		return nil, err
+	}
+	n := c.Rows
+	rows = orAll(rows, n)
+	var nulls []bool
+	if !f.function.CalledOnNull {
+		nulls = f.args.nulls(&f.out, n)
+	}
+	dense := f.loop != nil && len(rows) > n/3
+	if dense {
+		if to := f.loopOverAll(rows, n); to != nil {
+			to.Nulls = nulls
 			return to, nil
 		}
-		err := EachRow(rows, c.Rows, func(i int) error {
-			if to.Null(i) {
-				return nil
-			}
-			return kernel(vectors, to, i)
-		})
-		if err != nil {
-			return nil, Locate(e, err)
+	}
+	if nulls != nil {
+		f.live = Sized(f.live, len(rows))
+		rows = selectFlags(nulls, false, rows, f.live)
+	}
+	if f.loop != nil && len(rows) > 0 && len(rows) < n {
+		if to := f.loopOverSome(rows, n); to != nil {
+			to.Nulls = nulls
+			return to, nil
 		}
-		return to, nil
-	}, nil
+	}
+	return f.rowByRow(c, rows, nulls)
+}
+
+// loopOverAll also computes the rows that are NULL or not selected, whose values may make the loop give up.
+func (f *functionCall) loopOverAll(rows []int32, n int) *table.Vector {
+	varies := f.args.vary()
+	for i := range f.args {
+		a := &f.args[i]
+		f.vectors[i] = a.value
+		if !varies || !vector.IsConstant(a.value) {
+			f.vectors[i] = a.decoded(rows, n)
+		}
+	}
+	return f.loop(f.vectors, n, &f.out)
+}
+
+// loopOverSome gathers the arguments of some rows, and scatters the results.
+func (f *functionCall) loopOverSome(rows []int32, n int) *table.Vector {
+	f.compacted = Sized(f.compacted, len(f.args)+1)
+	varies := f.args.vary()
+	for i := range f.args {
+		a := &f.args[i]
+		f.vectors[i] = a.value
+		if !varies || !vector.IsConstant(a.value) {
+			f.vectors[i] = f.compacted[i].Gather(a.decoded(rows, n), rows)
+		}
+	}
+	results := f.loop(f.vectors, len(rows), &f.compacted[len(f.args)])
+	if results == nil {
+		return nil
+	}
+	store := f.call.DataType.Kind.Store()
+	if results.Form.Narrow {
+		store = table.InIntegers
+	}
+	to := f.out.Reset(store, n)
+	to.Form = results.Form
+	scatter(to.Bools, results.Bools, rows)
+	scatter(to.Integers, results.Integers, rows)
+	scatter(to.Floats, results.Floats, rows)
+	scatter(to.Numbers, results.Numbers, rows)
+	return to
+}
+
+func scatter[T any](to, from []T, rows []int32) {
+	if to == nil {
+		return
+	}
+	for i, row := range rows {
+		to[row] = from[i]
+	}
+}
+
+func (f *functionCall) rowByRow(c *table.Chunk, rows []int32, nulls []bool) (*table.Vector, error) {
+	f.expanded = 0
+	if f.lends {
+		f.strings.Reset()
+	} else {
+		f.strings = vector.Arena{}
+	}
+	for i := range f.args {
+		f.vectors[i] = f.args[i].flat(c, rows)
+	}
+	to := f.out.Reset(f.call.DataType.Kind.Store(), c.Rows)
+	to.Nulls = nulls
+	if nulls == nil && f.function.Result == function.Nullable {
+		to.Nulls = f.out.Nulls(c.Rows)
+	}
+	for _, i := range rows {
+		if err := f.kernel(f.vectors, to, int(i)); err != nil {
+			return nil, Locate(f.call, err)
+		}
+	}
+	if nulls == nil && !slices.Contains(to.Nulls, true) {
+		to.Nulls = nil
+	}
+	return to, nil
 }
 
 // withinMemory returns a kernel that adds the lengths of its results to total, and fails when they exceed half of the memory limit.

@@ -1,9 +1,9 @@
 package eval
 
 import (
-	"math"
-	"strings"
+	"slices"
 
+	"github.com/weirflow/weir/internal/base/kernel"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/table"
@@ -37,30 +37,147 @@ func Sized[T any](s []T, n int) []T {
 	return s[:n]
 }
 
+// isPrefix reports whether rows is known to be 0, 1, 2 and so on, so that a loop needs no selection vector.
+func isPrefix(rows []int32) bool { return len(rows) > 0 && &rows[0] == &FirstRows[0] }
+
+// CompilePredicate compiles a condition. It accepts lent chunks with encoded vectors.
 func CompilePredicate(e logical.Expr) (Predicate, error) {
-	if c, ok := e.(*logical.Call); ok && c.UDF == nil {
-		switch {
-		case c.Name == "and":
-			return compileConjunction(c)
-		case function.Meets[c.Name] != nil && hasVectorisedComparison(c):
-			return compileComparison(c)
+	p, err := compiler{}.predicate(e, true)
+	return func(c *table.Chunk, rows []int32) ([]int32, error) {
+		if len(rows) == 0 {
+			return []int32{}, nil
 		}
+		return p(c, rows)
+	}, err
+}
+
+// predicate compiles a condition, which must be called with at least one row. outermost reports that it is a whole
+// filter, or a conjunct of one. Only there does NULL on the left of AND prevent an error on the right, as in PostgreSQL.
+func (k compiler) predicate(e logical.Expr, outermost bool) (Predicate, error) {
+	k.lends = true
+	if column := k.cachedColumn(e); column != nil {
+		k.cached = true
+		p, err := k.predicate(e, outermost)
+		return verdictsPerEntry(p, column), err
 	}
-	is, err := Compile(e, false)
+	switch c, ok := e.(*logical.Call); {
+	case !ok || c.UDF != nil:
+	case function.Meets[c.Name] != nil:
+		args, err := k.operands(c)
+		return newComparison(c.Name, c, args).choose, err
+	case c.Name == "or":
+		return k.connect(c, false, disjunction)
+	case c.Name == "and" && (outermost || cannotFail(c.Args[1])):
+		return k.connect(c, outermost, conjunction)
+	case c.Name == "not":
+		return k.hasValue(c.Args[0], false)
+	}
+	return k.hasValue(e, true)
+}
+
+// cannotFail reports whether a condition only compares columns and constants.
+func cannotFail(e logical.Expr) bool {
+	safe := true
+	logical.Visit(e, func(e logical.Expr) {
+		if c, ok := e.(*logical.Call); ok {
+			logic := slices.Contains([]string{"and", "or", "not", "in", "is null"}, c.Name)
+			widens := c.Name == "cast" && function.Widens(c.Args[0].Type(), c.DataType)
+			safe = safe && c.UDF == nil && (logic || widens || function.Meets[c.Name] != nil)
+		}
+	})
+	return safe
+}
+
+// hasValue returns the predicate that selects the rows in which a Boolean expression is true, or false.
+func (k compiler) hasValue(e logical.Expr, want bool) (Predicate, error) {
+	program, err := k.compile(e)
+	is := operand{program: program}
 	var to []int32
 	return func(c *table.Chunk, rows []int32) ([]int32, error) {
-		v, err := is(c, rows)
-		if err != nil {
+		if err := is.evaluate(c, rows); err != nil {
 			return nil, err
 		}
+		v := is.flat(c, rows)
 		to = Sized(to, len(rows))
-		n := 0
-		for _, i := range rows {
-			to[n] = i
-			n += function.Bit(v.Bools[i])
-		}
-		return NonNull(v, to[:n], to), nil
+		return NonNull(v, selectFlags(v.Bools, want, rows, to), to), nil
 	}, err
+}
+
+func (k compiler) connect(e *logical.Call, outermost bool, by func(first, second Predicate) Predicate) (Predicate, error) {
+	first, err := k.predicate(e.Args[0], outermost)
+	if err != nil {
+		return nil, err
+	}
+	second, err := k.predicate(e.Args[1], outermost)
+	return by(first, second), err
+}
+
+func conjunction(first, second Predicate) Predicate {
+	return func(c *table.Chunk, rows []int32) ([]int32, error) {
+		passed, err := first(c, rows)
+		if err != nil || len(passed) == 0 {
+			return passed, err
+		}
+		if len(passed) == len(rows) {
+			passed = rows // It may be a prefix.
+		}
+		return second(c, passed)
+	}
+}
+
+func disjunction(first, second Predicate) Predicate {
+	var others remainder
+	var open, to []int32
+	return func(c *table.Chunk, rows []int32) ([]int32, error) {
+		passed, err := first(c, rows)
+		if err != nil || len(passed) == len(rows) {
+			return passed, err
+		}
+		more, err := second(c, others.of(rows, passed, c.Rows, &open))
+		if err != nil || len(passed) == 0 {
+			return more, err
+		}
+		setFlags(others.removed, more, true)
+		to = Sized(to, len(rows))
+		return selectFlags(others.removed, true, rows, to), nil
+	}
+}
+
+// remainder subtracts selection vectors.
+type remainder struct {
+	// removed flags the rows that were last subtracted, if there were any.
+	removed []bool
+}
+
+// of returns rows without some, for a chunk of n rows. It reuses *memory.
+func (r *remainder) of(rows, some []int32, n int, memory *[]int32) []int32 {
+	if len(some) == 0 {
+		return rows
+	}
+	r.removed = Sized(r.removed, n)
+	clear(r.removed)
+	setFlags(r.removed, some, true)
+	*memory = Sized(*memory, len(rows))
+	return selectFlags(r.removed, false, rows, *memory)
+}
+
+func setFlags(flags []bool, rows []int32, value bool) {
+	for _, i := range rows {
+		flags[i] = value
+	}
+}
+
+// selectFlags writes the rows whose flags have a value to to, which may be rows itself.
+func selectFlags(flags []bool, want bool, rows, to []int32) []int32 {
+	if isPrefix(rows) {
+		return to[:kernel.SelectFlags(to, flags[:len(rows)], want)]
+	}
+	n := 0
+	for _, i := range rows {
+		to[n] = i
+		n += function.Bit(flags[i] == want)
+	}
+	return to[:n]
 }
 
 // NonNull returns the rows that are not NULL. If some are NULL, the result is written to to, which may be rows itself.
@@ -68,118 +185,5 @@ func NonNull(v *table.Vector, rows, to []int32) []int32 {
 	if v.Nulls == nil {
 		return rows
 	}
-	n := 0
-	for _, i := range rows {
-		to[n] = i
-		n += function.Bit(!v.Nulls[i])
-	}
-	return to[:n]
-}
-
-func compileConjunction(e *logical.Call) (Predicate, error) {
-	first, err := CompilePredicate(e.Args[0])
-	if err != nil {
-		return nil, err
-	}
-	second, err := CompilePredicate(e.Args[1])
-	return func(c *table.Chunk, rows []int32) ([]int32, error) {
-		rows, err := first(c, rows)
-		if err != nil || len(rows) == 0 {
-			return rows, err
-		}
-		return second(c, rows)
-	}, err
-}
-
-// hasVectorisedComparison reports whether a comparison has a vectorised implementation.
-func hasVectorisedComparison(e *logical.Call) bool {
-	t := e.Args[0].Type()
-	s := t.Kind.Store()
-	return t.Kind != table.Array && s == e.Args[1].Type().Kind.Store() &&
-		(s == table.InIntegers || s == table.InFloats || s == table.InNumbers || s == table.InTexts)
-}
-
-// compileComparison compiles =, <>, <, <=, > and >=.
-func compileComparison(e *logical.Call) (Predicate, error) {
-	args, err := CompileAll(e.Args)
-	var wants [3]int // 1 if the row passes, for less, equal and greater
-	for i := range wants {
-		wants[i] = function.Bit(function.Meets[e.Name](i - 1))
-	}
-	store := e.Args[0].Type().Kind.Store()
-	var to []int32
-	return func(c *table.Chunk, rows []int32) ([]int32, error) {
-		a, err := args[0](c, rows)
-		if err != nil {
-			return nil, err
-		}
-		b, err := args[1](c, rows)
-		if err != nil {
-			return nil, err
-		}
-		to = Sized(to, len(rows))
-		rows = NonNull(b, NonNull(a, rows, to), to)
-		switch store {
-		case table.InIntegers:
-			return compareIntegers(a.Integers, b.Integers, wants, rows, to), nil
-		case table.InFloats:
-			return compareFloats(a.Floats, b.Floats, wants, rows, to), nil
-		case table.InNumbers:
-			return CompareNumbers(a.Numbers, b.Numbers, wants, rows, to), nil
-		}
-		return compareTexts(a.Texts, b.Texts, wants, rows, to), nil
-	}, err
-}
-
-func compareIntegers(a, b []int64, wants [3]int, rows, to []int32) []int32 {
-	n := 0
-	for _, i := range rows {
-		to[n] = i
-		n += wants[function.Bit(a[i] >= b[i])+function.Bit(a[i] > b[i])]
-	}
-	return to[:n]
-}
-
-// compareFloats orders NaN after all numbers, as [function.ComparatorOf] does.
-func compareFloats(a, b []float64, wants [3]int, rows, to []int32) []int32 {
-	n := 0
-	for _, i := range rows {
-		x, y := a[i], b[i]
-		order := function.Bit(x >= y) + function.Bit(x > y)
-		if math.IsNaN(x) {
-			order = 2 - function.Bit(math.IsNaN(y))
-		}
-		to[n] = i
-		n += wants[order]
-	}
-	return to[:n]
-}
-
-func CompareNumbers(a, b []table.Number, wants [3]int, rows, to []int32) []int32 {
-	n := 0
-	for _, i := range rows {
-		to[n] = i
-		if x, y, ok := function.Aligned(&a[i], &b[i]); ok {
-			n += wants[function.Bit(x >= y)+function.Bit(x > y)]
-		} else {
-			n += wants[a[i].Compare(b[i])+1]
-		}
-	}
-	return to[:n]
-}
-
-func compareTexts(a, b []string, wants [3]int, rows, to []int32) []int32 {
-	n := 0
-	if wants[0] == wants[2] {
-		for _, i := range rows {
-			to[n] = i
-			n += wants[function.Bit(a[i] == b[i])]
-		}
-		return to[:n]
-	}
-	for _, i := range rows {
-		to[n] = i
-		n += wants[strings.Compare(a[i], b[i])+1]
-	}
-	return to[:n]
+	return selectFlags(v.Nulls, false, rows, to)
 }

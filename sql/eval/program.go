@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
@@ -14,58 +13,120 @@ import (
 )
 
 // Program is a compiled expression. It computes the selected rows of a chunk, or all rows if rows is nil; the other
-// values of its result are undefined. The result is valid until the next call, unless the program was compiled with
-// sent.
+// values of its result are undefined. The chunk may be lent and have encoded vectors. The result may share memory with
+// the chunk, and is valid until the next call.
 type Program func(c *table.Chunk, rows []int32) (*table.Vector, error)
 
-// Compile compiles an expression. With retained, the program never overwrites its results, so they can be sent
-// downstream.
+// Compile compiles an expression whose results are flat. The program never overwrites the bytes of their strings. With
+// retained it does not overwrite their slices either, so they can be sent downstream. The results for a lent chunk are
+// always lent.
 func Compile(e logical.Expr, retained bool) (Program, error) {
+	if c, ok := e.(*logical.Const); ok {
+		return repeated(c), nil
+	}
+	program, err := compiler{}.compile(e)
+	if err != nil {
+		return nil, err
+	}
+	if _, isColumn := e.(*logical.Column); retained && !isColumn {
+		return copying(program, e.Type().Kind.Store()), nil
+	}
+	result := operand{program: program}
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		if err := result.evaluate(c, rows); err != nil {
+			return nil, err
+		}
+		return result.flat(c, rows), nil
+	}, nil
+}
+
+// copying returns a program that copies the results of p to new flat vectors.
+func copying(p Program, store table.Store) Program {
+	var out table.Vector
+	var live []int32
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		v, err := p(c, rows)
+		if err != nil {
+			return nil, err
+		}
+		out = table.NewVector(store, c.Rows)
+		rows = orAll(rows, c.Rows)
+		if v.Nulls != nil {
+			out.Nulls = slices.Clone(v.Nulls[:c.Rows])
+			live = NonNull(v, rows, Sized(live, len(rows)))
+			rows = live
+		}
+		assign(&out, v, rows)
+		return &out, nil
+	}
+}
+
+// CompileEncoded compiles an expression whose results may have any encoding, and are lent until the next call.
+func CompileEncoded(e logical.Expr) (Program, error) { return compiler{lends: true}.compile(e) }
+
+// CompileAllEncoded calls [CompileEncoded] for each expression.
+func CompileAllEncoded(all []logical.Expr) ([]Program, error) {
+	return compileEach(all, CompileEncoded)
+}
+
+// CompileAll calls [Compile] for each expression, whose results are not retained.
+func CompileAll(all []logical.Expr) ([]Program, error) {
+	return compileEach(all, func(e logical.Expr) (Program, error) { return Compile(e, false) })
+}
+
+func compileEach(all []logical.Expr, compile func(logical.Expr) (Program, error)) (_ []Program, err error) {
+	out := make([]Program, len(all))
+	for i, e := range all {
+		if out[i], err = compile(e); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// compiler makes programs whose results may have any encoding.
+type compiler struct {
+	// lends lets the programs reuse the memory of the strings that they return.
+	lends bool
+	// cached reports that an enclosing expression is evaluated once for each entry of a dictionary.
+	cached bool
+}
+
+func (k compiler) compile(e logical.Expr) (Program, error) {
+	if column := k.cachedColumn(e); column != nil {
+		k.cached = true
+		p, err := k.compile(e)
+		return valuesPerEntry(p, column, e.Type().Kind.Store()), err
+	}
 	switch e := e.(type) {
 	case *logical.Column:
-		var flat vector.Buffer
-		return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
-			return flat.Flat(&c.Columns[e.Index], rows, c.Rows), nil
-		}, nil
+		i := e.Index
+		return func(c *table.Chunk, _ []int32) (*table.Vector, error) { return &c.Columns[i], nil }, nil
 	case *logical.Const:
-		return constant(e), nil
+		return literal(e), nil
 	case *logical.Case:
-		return compileCase(e, retained)
+		return k.caseOf(e)
 	case *logical.Call:
-		return call(e, retained)
+		return k.call(e)
 	}
 	return nil, fmt.Errorf("eval: cannot compile an expression of type %T", e)
 }
 
-// CompileEncoded compiles an expression whose results may have any encoding, and are lent until the next call.
-func CompileEncoded(e logical.Expr) (Program, error) {
-	if column, ok := e.(*logical.Column); ok {
-		return func(c *table.Chunk, _ []int32) (*table.Vector, error) { return &c.Columns[column.Index], nil }, nil
+// cachedColumn returns the column for whose dictionary entries the results of an expression should be cached, or nil.
+func (k compiler) cachedColumn(e logical.Expr) *logical.Column {
+	if k.cached || isTrivial(e) {
+		return nil
 	}
-	return Compile(e, false)
+	return soleColumn(e)
 }
 
-// CompileAllEncoded calls [CompileEncoded] for each expression.
-func CompileAllEncoded(all []logical.Expr) ([]Program, error) {
-	out := make([]Program, len(all))
-	for i, e := range all {
-		var err error
-		if out[i], err = CompileEncoded(e); err != nil {
-			return nil, err
-		}
+// isTrivial reports whether an expression is a column, or a test of one that costs less than a look-up.
+func isTrivial(e logical.Expr) bool {
+	if c, ok := e.(*logical.Call); ok && c.UDF == nil && (c.Name == "is null" || c.Name == "not") {
+		return isTrivial(c.Args[0])
 	}
-	return out, nil
-}
-
-func CompileAll(all []logical.Expr) ([]Program, error) {
-	out := make([]Program, len(all))
-	for i, e := range all {
-		var err error
-		if out[i], err = Compile(e, false); err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
+	_, isColumn := e.(*logical.Column)
+	return isColumn
 }
 
 // EvaluateAll runs programs on the selected rows of a chunk. A nil program gives a nil vector.
@@ -91,41 +152,6 @@ func Must[T any](made T, err error) T {
 	return made
 }
 
-// constant repeats a value. Its vector is reused, and grows to the largest chunk.
-func constant(e *logical.Const) Program {
-	store := e.DataType.Kind.Store()
-	var all table.Vector
-	have := 0
-	return func(c *table.Chunk, _ []int32) (*table.Vector, error) {
-		if have < c.Rows {
-			have = c.Rows
-			all = e.Value.Pick(make([]int32, have))
-			if store == 0 {
-				all = table.NewVector(table.InTexts, have)
-			}
-		}
-		return &all, nil
-	}
-}
-
-// output is the vector that a program computes into.
-type output struct {
-	v        table.Vector
-	store    table.Store
-	retained bool
-	capacity int
-}
-
-// of returns a vector of at least n rows, without NULLs.
-func (r *output) of(n int) *table.Vector {
-	if r.retained || r.capacity < n {
-		r.v = table.NewVector(r.store, n)
-		r.capacity = n
-	}
-	r.v.Nulls = nil
-	return &r.v
-}
-
 // Locate adds the position of the failing call to an error, as a [*parse.Error].
 func Locate(e *logical.Call, err error) error {
 	if e.At() == (parse.Place{}) {
@@ -142,16 +168,6 @@ func Locate(e *logical.Call, err error) error {
 		return parse.Errorf(e.At(), "", "%v", err).WithState(function.InputState(e.DataType, err))
 	}
 	return parse.Errorf(e.At(), "", "%v", err).WithState(function.SQLState(err))
-}
-
-// mergeNulls marks the rows that are NULL in any of the vectors.
-func mergeNulls(to []bool, all []*table.Vector) {
-	clear(to)
-	for _, v := range all {
-		for i, null := range v.Nulls[:min(len(v.Nulls), len(to))] {
-			to[i] = to[i] || null
-		}
-	}
 }
 
 func EachRow(rows []int32, n int, f func(i int) error) error {
@@ -180,15 +196,6 @@ func AllRows(n int) []int32 {
 	return rows
 }
 
-// set copies a value, which may be NULL, to row i of n.
-func set(s table.Store, to, from *table.Vector, i, n int) {
-	if from.Null(i) {
-		to.SetNull(i, n)
-		return
-	}
-	function.Copy(s, to, i, from, i)
-}
-
 // Chosen appends to to the selected rows in which v is true.
 func Chosen(v *table.Vector, rows []int32, n int, to []int32) []int32 {
 	if rows == nil {
@@ -205,76 +212,6 @@ func Chosen(v *table.Vector, rows []int32, n int, to []int32) []int32 {
 		}
 	}
 	return to
-}
-
-// compileCase compiles CASE. It evaluates each result only for the rows that take its branch, so that an error in
-// another row does not count.
-func compileCase(e *logical.Case, retained bool) (Program, error) {
-	branches := slices.Clone(e.When)
-	if e.Else != nil {
-		branches = append(branches, logical.When{Then: e.Else})
-	}
-	ifs, thens := make([]Program, len(branches)), make([]Program, len(branches))
-	for i, b := range branches {
-		var err error
-		if b.If != nil {
-			if ifs[i], err = Compile(b.If, false); err != nil {
-				return nil, err
-			}
-		}
-		if thens[i], err = Compile(b.Then, false); err != nil {
-			return nil, err
-		}
-	}
-	store := e.DataType.Kind.Store()
-	out := output{store: store, retained: retained}
-	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
-		to := out.of(c.Rows)
-		rows = orAll(rows, c.Rows)
-		for i := range branches {
-			take := rows
-			if ifs[i] != nil {
-				v, err := ifs[i](c, rows)
-				if err != nil {
-					return nil, err
-				}
-				take = Chosen(v, rows, c.Rows, nil)
-				rows = without(rows, take)
-			} else {
-				rows = nil
-			}
-			if len(take) == 0 {
-				continue
-			}
-			v, err := thens[i](c, take)
-			if err != nil {
-				return nil, err
-			}
-			for _, row := range take {
-				set(store, to, v, int(row), c.Rows)
-			}
-		}
-		for _, row := range rows {
-			to.SetNull(int(row), c.Rows)
-		}
-		return to, nil
-	}, nil
-}
-
-// without returns rows without some, which must be a subsequence of it.
-func without(rows, some []int32) []int32 {
-	if len(some) == 0 {
-		return rows
-	}
-	out := make([]int32, 0, len(rows)-len(some))
-	for _, r := range rows {
-		if len(some) > 0 && some[0] == r {
-			some = some[1:]
-			continue
-		}
-		out = append(out, r)
-	}
-	return out
 }
 
 // RowsPerChunk is the greatest number of rows in a chunk that SQL operators produce.

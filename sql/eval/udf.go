@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/weirflow/weir/flow/codec"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
@@ -73,22 +74,23 @@ func NewRowFunction(name string, args []table.Column, result table.Column, compu
 	return &logical.Function{Name: name, Args: args, Result: result, Impl: func() userFunc { return compute }}
 }
 
-func userCall(e *logical.Call, retained bool) (Program, error) {
-	args, err := CompileAll(e.Args)
-	if err != nil {
-		return nil, err
-	}
+func (k compiler) userCall(e *logical.Call, args operands) Program {
 	f := e.UDF
 	row := f.Impl.(func() userFunc)()
-	out := output{store: e.DataType.Kind.Store(), retained: retained}
+	var out vector.Buffer
 	vectors := make([]*table.Vector, len(args))
-	return func(c *table.Chunk, rows []int32) (_ *table.Vector, err error) {
-		for i, a := range args {
-			if vectors[i], err = a(c, rows); err != nil {
-				return nil, err
+	copies := make([]vector.Buffer, len(args))
+	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		if err := args.evaluate(c, rows); err != nil {
+			return nil, err
+		}
+		for i := range args {
+			vectors[i] = args[i].flat(c, rows)
+			if (c.Lent || k.lends) && e.Args[i].Type().Kind.Store() == table.InTexts && args[i].repeated == nil {
+				vectors[i] = withOwnStrings(vectors[i], orAll(rows, c.Rows), copies[i].Reset(table.InTexts, c.Rows))
 			}
 		}
-		to := out.of(c.Rows)
+		to := out.Reset(e.DataType.Kind.Store(), c.Rows)
 		if err := EachRow(rows, c.Rows, func(i int) error { return row(vectors, to, i, c.Rows) }); err != nil {
 			if _, ok := errors.AsType[*parse.Error](err); ok {
 				return nil, Locate(e, err)
@@ -96,7 +98,19 @@ func userCall(e *logical.Call, retained bool) (Program, error) {
 			return nil, fmt.Errorf("%s: %s: %w", e.At(), f.Name, err)
 		}
 		return to, nil
-	}, nil
+	}
+}
+
+// withOwnStrings copies some rows to to, with the bytes of their strings, since a user's function may retain them.
+func withOwnStrings(v *table.Vector, rows []int32, to *table.Vector) *table.Vector {
+	var memory vector.Arena
+	to.Nulls = v.Nulls
+	for _, i := range rows {
+		if !v.Null(int(i)) {
+			to.Texts[i] = memory.Clone(v.Texts[i])
+		}
+	}
+	return to
 }
 
 // NewUDAF returns a SQL aggregate function that uses an aggregator.
@@ -162,8 +176,9 @@ func (u *userAggregate[In, Acc, Out]) store(p *Partial, acc *Acc) {
 // addAll reads and writes the accumulator of each group once.
 func (u *userAggregate[In, Acc, Out]) addAll(at []*Partial, v *table.Vector, rows []int32) error {
 	b := rowenc.NewBuilder(u.types)
+	var memory vector.Arena // The rows may be lent, and the aggregator may retain their strings.
 	for _, row := range rows {
-		b.Read(v.Texts[row], 0, len(u.types))
+		b.Read(memory.Clone(v.Texts[row]), 0, len(u.types))
 		b.Rows++
 	}
 	args := b.Take()

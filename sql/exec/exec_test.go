@@ -183,7 +183,7 @@ func TestQuickNumbers(t *testing.T) {
 		for _, b := range all {
 			for _, op := range []string{"+", "-", "*"} {
 				var got [1]table.Number
-				if want, err := function.NumberOf(op, a, b); function.NumberLoop(op, []table.Number{a}, []table.Number{b}, got[:]) && (err != nil || got[0] != want) {
+				if want, err := function.NumberOf(op, a, b); function.NumberLoop(op[0], []table.Number{a}, []table.Number{b}, got[:]) && (err != nil || got[0] != want) {
 					t.Errorf("%v %s %v is %v, and not %v (%v)", a, op, b, got[0], want, err)
 				}
 			}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/bits"
 
 	"github.com/weirflow/weir/table"
 )
@@ -28,134 +27,6 @@ func MaxOf(k table.Kind) int64 {
 }
 
 func Fits(n int64, k table.Kind) bool { return n <= MaxOf(k) && n >= -MaxOf(k)-1 }
-
-// LoopOf returns a vectorised implementation of the most common operators, and nil for any other call.
-func LoopOf(e *Call) Loop {
-	if e.Name == "cast" {
-		return castLoop(e.Args[0].Type().Kind, e.DataType.Kind)
-	}
-	if len(e.Args) != 2 || e.Args[0].Type().Kind == table.Array || e.Args[0].Type().Kind.Store() != e.Args[1].Type().Kind.Store() {
-		return nil
-	}
-	store, op := e.Args[0].Type().Kind.Store(), e.Name
-	if Meets[op] != nil {
-		switch store {
-		case table.InIntegers:
-			return func(a []*table.Vector, to *table.Vector, n int) bool {
-				compareVectors(op, a[0].Integers, a[1].Integers, to.Bools[:n])
-				return true
-			}
-		case table.InTexts:
-			return func(a []*table.Vector, to *table.Vector, n int) bool {
-				compareVectors(op, a[0].Texts, a[1].Texts, to.Bools[:n])
-				return true
-			}
-		}
-		return nil
-	}
-	switch {
-	case store == table.InNumbers && (op == "+" || op == "-" || op == "*"):
-		return func(a []*table.Vector, to *table.Vector, n int) bool {
-			return NumberLoop(op, a[0].Numbers, a[1].Numbers, to.Numbers[:n])
-		}
-	case store == table.InFloats && e.DataType.Kind == table.Float64 && (op == "+" || op == "-" || op == "*"):
-		return func(a []*table.Vector, to *table.Vector, n int) bool {
-			return floatLoop(op, a[0].Floats, a[1].Floats, to.Floats[:n])
-		}
-	case store == table.InIntegers && (op == "+" || op == "-" || op == "*") &&
-		(e.DataType.Kind == table.Int32 || e.DataType.Kind == table.Int64 || e.DataType.Kind == table.Int16):
-		limit := MaxOf(e.DataType.Kind)
-		return func(a []*table.Vector, to *table.Vector, n int) bool {
-			return integerLoop(op, a[0].Integers, a[1].Integers, to.Integers[:n], limit)
-		}
-	}
-	return nil
-}
-
-func floatLoop(op string, a, b, to []float64) bool {
-	a, b = a[:len(to)], b[:len(to)]
-	sum := 0.0 // NaN if a result is not finite, which may be an overflow
-	switch op {
-	case "+":
-		for i := range to {
-			to[i] = a[i] + b[i]
-			sum += 0 * to[i]
-		}
-	case "-":
-		for i := range to {
-			to[i] = a[i] - b[i]
-			sum += 0 * to[i]
-		}
-	case "*":
-		for i := range to {
-			to[i] = a[i] * b[i]
-			sum += 0 * to[i]
-		}
-	}
-	return sum == 0
-}
-
-// NumberLoop computes a op b, and reports whether all operands and results fitted in 64 bits.
-func NumberLoop(op string, a, b, to []table.Number) bool {
-	a, b = a[:len(to)], b[:len(to)]
-	if op == "*" {
-		for i := range to {
-			x, y := a[i].Low, b[i].Low
-			high, low := bits.Mul64(x, y)
-			high -= uint64(a[i].High)&y + uint64(b[i].High)&x // as signed numbers
-			if a[i].High != int64(x)>>63 || b[i].High != int64(y)>>63 || int64(high) != int64(low)>>63 {
-				return false
-			}
-			to[i] = table.Number{High: int64(high), Low: low, Scale: a[i].Scale + b[i].Scale}
-		}
-		return true
-	}
-	sign := int64(1 - 2*Bit(op == "-"))
-	for i := range to {
-		x, y, ok := Aligned(&a[i], &b[i])
-		if !ok {
-			return false
-		}
-		x += sign * y
-		to[i] = table.Number{High: x >> 63, Low: uint64(x), Scale: max(a[i].Scale, b[i].Scale)}
-	}
-	return true
-}
-
-// integerLoop reports whether no result was out of range.
-func integerLoop(op string, a, b, to []int64, limit int64) bool {
-	a, b = a[:len(to)], b[:len(to)]
-	wrong := int64(0) // negative after an overflow
-	switch op {
-	case "+":
-		for i := range to {
-			r := a[i] + b[i]
-			wrong |= (a[i] ^ r) & (b[i] ^ r)
-			to[i] = r
-		}
-	case "-":
-		for i := range to {
-			r := a[i] - b[i]
-			wrong |= (a[i] ^ b[i]) & (a[i] ^ r)
-			to[i] = r
-		}
-	case "*":
-		for i := range to {
-			high, low := bits.Mul64(uint64(a[i]), uint64(b[i]))
-			high -= uint64(a[i]>>63)&uint64(b[i]) + uint64(b[i]>>63)&uint64(a[i]) // as signed numbers
-			if int64(high) != int64(low)>>63 {
-				wrong = -1
-			}
-			to[i] = int64(low)
-		}
-	}
-	if limit != math.MaxInt64 {
-		for _, r := range to {
-			wrong |= (limit - r) | (r + limit + 1)
-		}
-	}
-	return wrong >= 0
-}
 
 // IntegerOf computes a op b, and reports whether the result fits in 64 bits.
 func IntegerOf(op string, a, b int64) (r int64, ok bool, err error) {
@@ -209,6 +80,9 @@ func floatOf(op string, a, b float64) (float64, error) {
 }
 
 func NumberOf(op string, a, b table.Number) (table.Number, error) {
+	if r, ok := exactly(op[0], a, b); ok {
+		return r, nil
+	}
 	switch op {
 	case "+":
 		return a.AddRounded(b)

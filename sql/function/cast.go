@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"strconv"
 
 	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/table"
@@ -71,25 +72,29 @@ func castKernel(from, to table.Type) Kernel {
 	}
 }
 
-// castLoop returns a vectorised cast of integers to a wider integer or to double precision, and nil for other casts.
-func castLoop(from, to table.Kind) Loop {
+// castOf returns the kernel of a call of cast. The most common casts from and to text do not allocate.
+func castOf(e *Call) Kernel {
+	from, to := e.Args[0].Type().Kind, e.DataType.Kind
+	general := castKernel(e.Args[0].Type(), e.DataType)
 	switch {
-	case from < table.Int16 || from > table.Int64:
-	case to >= from && to <= table.Int64:
-		return func(a []*table.Vector, out *table.Vector, n int) bool {
-			copy(out.Integers[:n], a[0].Integers)
-			return true
-		}
-	case to == table.Float64:
-		return func(a []*table.Vector, out *table.Vector, n int) bool {
-			floats := out.Floats[:n]
-			for i, x := range a[0].Integers[:n] {
-				floats[i] = float64(x)
+	case isInteger(from) && to == table.Text:
+		return built(e, func(b []byte, a []*table.Vector, i int) []byte { return strconv.AppendInt(b, a[0].Integers[i], 10) })
+	case from == table.Date && to == table.Text:
+		var known dayCache[string]
+		return text(func(a []*table.Vector, i int) string {
+			return known.get(a[0].Integers[i], func(int64) string { return a[0].Text(table.Date.Of(), i) })
+		})
+	case from == table.Text && isInteger(to):
+		return func(a []*table.Vector, out *table.Vector, i int) error {
+			n, err := strconv.Atoi(a[0].Texts[i])
+			out.Integers[i] = int64(n)
+			if err != nil || !Fits(int64(n), to) {
+				return general(a, out, i)
 			}
-			return true
+			return nil
 		}
 	}
-	return nil
+	return general
 }
 
 // castElements casts an array whose elements cannot be converted by way of their text, because they must be rounded.
@@ -170,7 +175,7 @@ func toFloat(from table.Type, to table.Kind) Kernel {
 
 // tryCast is a cast whose result is NULL if it fails.
 func tryCast(e *Call) Kernel {
-	cast := castKernel(e.Args[0].Type(), e.DataType)
+	cast := castOf(e)
 	if e.Args[0].Type().Kind == table.JSON && e.DataType.Kind == table.Array {
 		cast = fromJSON(e)
 	}

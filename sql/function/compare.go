@@ -59,34 +59,3 @@ var Meets = map[string]func(int) bool{
 	"=": func(c int) bool { return c == 0 }, "<>": func(c int) bool { return c != 0 }, "<": func(c int) bool { return c < 0 },
 	"<=": func(c int) bool { return c <= 0 }, ">": func(c int) bool { return c > 0 }, ">=": func(c int) bool { return c >= 0 },
 }
-
-// compareVectors compares two vectors with Go's own operators.
-func compareVectors[V int64 | string](op string, a, b []V, to []bool) {
-	a, b = a[:len(to)], b[:len(to)]
-	switch op {
-	case "=":
-		for i := range to {
-			to[i] = a[i] == b[i]
-		}
-	case "<>":
-		for i := range to {
-			to[i] = a[i] != b[i]
-		}
-	case "<":
-		for i := range to {
-			to[i] = a[i] < b[i]
-		}
-	case "<=":
-		for i := range to {
-			to[i] = a[i] <= b[i]
-		}
-	case ">":
-		for i := range to {
-			to[i] = a[i] > b[i]
-		}
-	case ">=":
-		for i := range to {
-			to[i] = a[i] >= b[i]
-		}
-	}
-}

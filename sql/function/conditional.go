@@ -7,7 +7,7 @@ import (
 
 var conditionalFunctions = []Function{
 	{Name: "coalesce", Typing: Variadic, CalledOnNull: true, Result: NullIfLast},
-	{Name: "nullif", Typing: Variadic, CalledOnNull: true, Result: Nullable, New: nullif},
+	{Name: "nullif", Typing: Variadic, CalledOnNull: true, Result: Nullable},
 	{Name: "greatest", Typing: Variadic, CalledOnNull: true, New: extreme},
 	{Name: "least", Typing: Variadic, CalledOnNull: true, New: extreme},
 	{Name: "grouping", Typing: Special, CalledOnNull: true},
@@ -58,16 +58,4 @@ func scalarSubqueryValue(e *Call) (Kernel, error) {
 func ErrMultipleRows(at parse.Place) error {
 	return parse.Errorf(at, "(", "begins a scalar subquery that returned more than one row").
 		Instead("select an aggregate such as max(column), or add LIMIT 1").WithState(parse.CardinalityViolation)
-}
-func nullif(e *Call) (Kernel, error) {
-	compare := ComparatorOf(e.DataType)
-	store := e.DataType.Kind.Store()
-	return func(all []*table.Vector, to *table.Vector, i int) error {
-		if all[0].Null(i) || !all[1].Null(i) && compare(all[0], i, all[1], i) == 0 {
-			setNull(to, i)
-		} else {
-			Copy(store, to, i, all[0], i)
-		}
-		return nil
-	}, nil
 }

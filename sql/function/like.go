@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -35,9 +36,17 @@ func like(e *Call) (Kernel, error) {
 			return nil, parse.Errorf(e.At(), "", "%v", err)
 		}
 	}
-	if texts := literalParts(known); texts != nil && !fold {
+	var lowered []byte
+	subject := func(s string) string {
+		if !fold {
+			return s
+		}
+		lowered = appendInCase(lowered[:0], s, false)
+		return vector.String(lowered)
+	}
+	if texts := literalParts(known); texts != nil {
 		return func(a []*table.Vector, to *table.Vector, i int) error {
-			to.Bools[i] = matchesLiterals(a[0].Texts[i], texts)
+			to.Bools[i] = matchesLiterals(subject(a[0].Texts[i]), texts)
 			return nil
 		}, nil
 	}
@@ -47,13 +56,9 @@ func like(e *Call) (Kernel, error) {
 			if known, err = LikeParts(p, escape, fold); err != nil {
 				return err
 			}
-			last = p
+			last = strings.Clone(p)
 		}
-		s := a[0].Texts[i]
-		if fold {
-			s = strings.ToLower(s)
-		}
-		to.Bools[i] = MatchesLike(s, known)
+		to.Bools[i] = MatchesLike(subject(a[0].Texts[i]), known)
 		return nil
 	}, nil
 }

@@ -19,7 +19,7 @@ func operators() (all []Function) {
 		return nil
 	}}, "not")
 	for op := range Meets {
-		add(Function{New: infallible(comparison)}, op)
+		add(Function{}, op) // Package eval evaluates it.
 		add(Function{Result: Nullable, Revision: emptyArrays, New: infallible(quantified)}, "any "+op, "all "+op)
 	}
 	add(Function{New: infallible(arithmetic)}, "+", "-", "%", "^")
@@ -30,8 +30,8 @@ func operators() (all []Function) {
 		to.Integers[i] = ^a[0].Integers[i]
 		return nil
 	}}, "inverse")
-	add(Function{New: infallible(func(e *Call) Kernel { return castKernel(e.Args[0].Type(), e.DataType) })}, "cast")
-	add(Function{Kernel: text(func(a []*table.Vector, i int) string { return a[0].Texts[i] + a[1].Texts[i] })}, "||")
+	add(Function{New: infallible(castOf)}, "cast")
+	add(Function{New: infallible(concat)}, "||")
 	add(Function{Kernel: concatJSON}, "jsonb concat")
 	add(Function{New: infallible(shiftInZone)}, AddInZone, SubtractInZone)
 	add(Function{New: infallible(hourInZone)}, HourInZone)
@@ -65,15 +65,6 @@ func operators() (all []Function) {
 	add(Function{New: nameFields}, NameFields)
 	add(Function{Result: Nullable, New: regexpKernel}, "substring from")
 	return all
-}
-
-func comparison(e *Call) Kernel {
-	compare := ComparatorOf(e.Args[0].Type())
-	is := Meets[e.Name]
-	return func(a []*table.Vector, to *table.Vector, i int) error {
-		to.Bools[i] = is(compare(a[0], i, a[1], i))
-		return nil
-	}
 }
 
 func arithmetic(e *Call) Kernel {

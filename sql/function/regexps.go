@@ -1,6 +1,7 @@
 package function
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"regexp"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/weirflow/weir/internal/base/lazyregexp"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -27,6 +29,7 @@ type Patterns struct {
 	text, flags string
 	re          *regexp.Regexp
 	tree        *syntax.Regexp // of re, once it is needed
+	matcher     *matcher
 }
 
 // Compile compiles a regular expression with PostgreSQL's flags.
@@ -34,6 +37,7 @@ func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
 	if p.re != nil && p.text == text && p.flags == flags {
 		return p.re, nil
 	}
+	text = strings.Clone(text)
 	modes := "s" // a dot also matches a newline
 	for _, f := range flags {
 		switch f {
@@ -58,9 +62,10 @@ func (p *Patterns) Compile(text, flags string) (*regexp.Regexp, error) {
 		re.Longest()
 	}
 	p.text = text
-	p.flags = flags
+	p.flags = strings.Clone(flags)
 	p.re = re
 	p.tree = nil
+	p.matcher = &matcher{re: re, longest: greedy}
 	return re, nil
 }
 
@@ -117,9 +122,9 @@ func regexpKernel(e *Call) (Kernel, error) {
 	switch e.Name {
 	case "regexp_like":
 		return func(a []*table.Vector, to *table.Vector, i int) error {
-			re, err := p.Compile(a[1].Texts[i], flagsAt(a, 2, i))
+			_, err := p.Compile(a[1].Texts[i], flagsAt(a, 2, i))
 			if err == nil {
-				to.Bools[i] = re.MatchString(a[0].Texts[i])
+				to.Bools[i] = p.matcher.matches(a[0].Texts[i])
 			}
 			return err
 		}, nil
@@ -132,19 +137,18 @@ func regexpKernel(e *Call) (Kernel, error) {
 				}
 				s = runeSlice(s, a[2].Integers[i]-1, int64(len(s)))
 			}
-			re, err := p.Compile(a[1].Texts[i], flagsAt(a, 3, i))
+			_, err := p.Compile(a[1].Texts[i], flagsAt(a, 3, i))
 			if err == nil {
-				to.Integers[i] = int64(len(p.withEmptyMatches(s, re.FindAllStringIndex(s, -1), e.Revised)))
+				to.Integers[i] = int64(len(p.withEmptyMatches(s, p.matcher.all(s, -1), e.Revised)))
 			}
 			return err
 		}, nil
 	case "regexp_substr", "substring from":
 		return func(a []*table.Vector, to *table.Vector, i int) error {
-			re, err := p.Compile(a[1].Texts[i], "")
-			if err != nil {
+			if _, err := p.Compile(a[1].Texts[i], ""); err != nil {
 				return err
 			}
-			m := re.FindStringSubmatchIndex(a[0].Texts[i])
+			m := p.matcher.first(a[0].Texts[i])
 			if len(m) > 2 && e.Name != "regexp_substr" { // substring returns the first group, if there is one.
 				m = m[2:]
 			}
@@ -161,7 +165,7 @@ func regexpKernel(e *Call) (Kernel, error) {
 			if err != nil {
 				return err
 			}
-			if m := re.FindStringSubmatchIndex(a[0].Texts[i]); m != nil {
+			if m := p.matcher.first(a[0].Texts[i]); m != nil {
 				to.Texts[i] = GroupsOf(re, a[0].Texts[i], m)
 			} else {
 				to.SetNull(i, len(to.Texts))
@@ -177,22 +181,26 @@ func regexpKernel(e *Call) (Kernel, error) {
 			return err
 		}, nil
 	}
-	return func(a []*table.Vector, to *table.Vector, i int) error { // regexp_replace
+	return regexpReplace(e, &p), nil
+}
+
+func regexpReplace(e *Call, p *Patterns) Kernel {
+	var b bytes.Buffer
+	return func(a []*table.Vector, to *table.Vector, i int) error {
 		flags := flagsAt(a, 3, i)
 		most := 1
 		if strings.Contains(flags, "g") {
 			most = -1
-			flags = strings.ReplaceAll(flags, "g", "")
+			flags = strings.ReplaceAll(strings.Trim(flags, "g"), "g", "")
 		}
-		re, err := p.Compile(a[1].Texts[i], flags)
-		if err != nil {
+		if _, err := p.Compile(a[1].Texts[i], flags); err != nil {
 			return err
 		}
 		s := a[0].Texts[i]
 		by := a[2].Texts[i]
 		from := 0
-		var b strings.Builder
-		for _, m := range p.withEmptyMatches(s, re.FindAllStringSubmatchIndex(s, most), e.Revised && most < 0) {
+		b.Reset()
+		for _, m := range p.withEmptyMatches(s, p.matcher.all(s, most), e.Revised && most < 0) {
 			b.WriteString(s[from:m[0]])
 			from = m[1]
 			if b.Len() > MaxString {
@@ -201,13 +209,16 @@ func regexpKernel(e *Call) (Kernel, error) {
 			expand(&b, by, s, m)
 		}
 		b.WriteString(s[from:])
-		to.Texts[i] = b.String()
+		to.Texts[i] = e.Strings.Clone(vector.String(b.Bytes()))
+		if b.Cap() > maxScratch {
+			b = bytes.Buffer{}
+		}
 		return nil
-	}, nil
+	}
 }
 
 // expand writes the replacement for a match, in which \1 stands for the first group and \& for the whole match.
-func expand(b *strings.Builder, by, s string, m []int) {
+func expand(b *bytes.Buffer, by, s string, m []int) {
 	for len(by) > 0 {
 		before, after, found := strings.Cut(by, `\`)
 		b.WriteString(before)
@@ -268,6 +279,10 @@ func similar(e *Call) (Kernel, error) {
 	}
 	var p Patterns
 	return func(a []*table.Vector, to *table.Vector, i int) error {
+		if p.re != nil && e.Args[1].Value != nil {
+			to.Bools[i] = p.matcher.matches(a[0].Texts[i])
+			return nil
+		}
 		var b strings.Builder
 		b.WriteString("^(?:")
 		taken, within := false, false
@@ -296,9 +311,9 @@ func similar(e *Call) (Kernel, error) {
 				b.WriteRune(r)
 			}
 		}
-		re, err := p.Compile(b.String()+")$", "")
+		_, err := p.Compile(b.String()+")$", "")
 		if err == nil {
-			to.Bools[i] = re.MatchString(a[0].Texts[i])
+			to.Bools[i] = p.matcher.matches(a[0].Texts[i])
 		}
 		return err
 	}, nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -97,6 +98,8 @@ type Call struct {
 	DataType table.Type
 	// Revised indicates that the call has the function's [RevisedName] in its plan.
 	Revised bool
+	// Strings is the memory for the strings that the kernel returns. The caller may reuse it for the next vector.
+	Strings *vector.Arena
 }
 
 // Argument describes an argument of a [Call].
@@ -113,12 +116,9 @@ func (a Argument) Type() table.Type { return a.DataType }
 // Null reports whether the argument is the constant NULL.
 func (a Argument) Null() bool { return a.Value != nil && a.Value.Null(0) }
 
-// Kernel computes row i of the result from row i of the arguments.
+// Kernel computes row i of the result from row i of the arguments, which are flat. Their strings may be lent, so a
+// kernel must copy those that it caches.
 type Kernel func(args []*table.Vector, to *table.Vector, i int) error
-
-// Loop computes rows [0, n) at once. It reports false if a row may be in error. The caller then runs the [Kernel] on
-// the selected rows, since an error in any other row does not count.
-type Loop func(args []*table.Vector, to *table.Vector, n int) bool
 
 func infallible(f func(*Call) Kernel) func(*Call) (Kernel, error) {
 	return func(c *Call) (Kernel, error) { return f(c), nil }
@@ -126,6 +126,9 @@ func infallible(f func(*Call) Kernel) func(*Call) (Kernel, error) {
 
 // KernelFor returns the kernel for a call, or nil if the function has none.
 func (f *Function) KernelFor(c *Call) (Kernel, error) {
+	if c.Strings == nil {
+		c.Strings = new(vector.Arena)
+	}
 	if f.New != nil {
 		return f.New(c)
 	}

@@ -10,7 +10,8 @@ import (
 
 // TestRegistry checks that each entry is complete: a scalar function can be typed, and has one implementation.
 func TestRegistry(t *testing.T) {
-	evaluatedElsewhere := []string{"and", "or", "in", "is null", "is distinct from", "is not distinct from", "coalesce"}
+	evaluatedElsewhere := []string{"and", "or", "in", "is null", "is distinct from", "is not distinct from", "coalesce", "nullif",
+		"=", "<>", "<", "<=", ">", ">="}
 	for name, f := range registry() {
 		if f.Class != Scalar && f.Class != Operator {
 			continue

@@ -10,13 +10,13 @@ import (
 // requiredLiteral is a literal that every match of a regular expression contains, at a bounded distance from its start.
 // Package regexp searches only for a literal prefix, and otherwise tries every position of the input.
 type requiredLiteral struct {
-	*regexp.Regexp
+	*matcher
 	text   string // empty if there is no such literal
 	before int    // the greatest distance, in bytes
 }
 
 func requiredLiteralOf(re *regexp.Regexp) requiredLiteral {
-	n := requiredLiteral{Regexp: re}
+	n := requiredLiteral{matcher: &matcher{re: re}}
 	tree, err := syntax.Parse(re.String(), syntax.Perl)
 	if err != nil || tree.Op != syntax.OpConcat {
 		return n
@@ -70,5 +70,5 @@ func (n *requiredLiteral) find(s string) (rest string, match []int) {
 		}
 		s = s[from:]
 	}
-	return s, n.FindStringSubmatchIndex(s)
+	return s, n.first(s)
 }

@@ -13,10 +13,8 @@ import (
 )
 
 var stringFunctions = []Function{
-	{Name: "lower", Signatures: "text → text",
-		Kernel: text(func(a []*table.Vector, i int) string { return strings.ToLower(a[0].Texts[i]) })},
-	{Name: "upper", Signatures: "text → text",
-		Kernel: text(func(a []*table.Vector, i int) string { return strings.ToUpper(a[0].Texts[i]) })},
+	{Name: "lower", Signatures: "text → text", New: infallible(changeCase)},
+	{Name: "upper", Signatures: "text → text", New: infallible(changeCase)},
 	{Name: "initcap", Signatures: "text → text", Kernel: text(func(a []*table.Vector, i int) string { return initcap(a[0].Texts[i]) })},
 	{Name: "length", Aliases: "char_length character_length", Signatures: "text → integer; bytea → integer", New: length},
 	{Name: "octet_length", Signatures: "text → integer; bytea → integer", Kernel: octetLength},
@@ -44,13 +42,13 @@ var stringFunctions = []Function{
 	{Name: "left", Signatures: "text integer → text", Kernel: text(func(a []*table.Vector, i int) string {
 		s, n := a[0].Texts[i], a[1].Integers[i]
 		if n < 0 {
-			n = max(0, n+int64(utf8.RuneCountInString(s)))
+			n = max(0, n+int64(runeCount(s)))
 		}
 		return runeSlice(s, 0, n)
 	})},
 	{Name: "right", Signatures: "text integer → text", Kernel: text(func(a []*table.Vector, i int) string {
 		s, n := a[0].Texts[i], a[1].Integers[i]
-		length := int64(utf8.RuneCountInString(s))
+		length := int64(runeCount(s))
 		if n < 0 {
 			n = max(0, n+length)
 		}
@@ -64,18 +62,7 @@ var stringFunctions = []Function{
 		to.Texts[i] = strings.Repeat(s, int(n))
 		return nil
 	}},
-	{Name: "replace", Signatures: "text text text → text", Expands: true, Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		s, old, by := a[0].Texts[i], a[1].Texts[i], a[2].Texts[i]
-		if old == "" {
-			to.Texts[i] = s
-			return nil
-		}
-		if n := strings.Count(s, old); len(s)+n*(len(by)-len(old)) > MaxString {
-			return errors.New("the result would be longer than 256 MiB")
-		}
-		to.Texts[i] = strings.ReplaceAll(s, old, by)
-		return nil
-	}},
+	{Name: "replace", Signatures: "text text text → text", Expands: true, New: infallible(replace)},
 	{Name: "translate", Signatures: "text text text → text", Kernel: text(func(a []*table.Vector, i int) string {
 		from, to := []rune(a[1].Texts[i]), []rune(a[2].Texts[i])
 		return strings.Map(func(r rune) rune {
@@ -95,7 +82,7 @@ var stringFunctions = []Function{
 		s := a[0].Texts[i]
 		by := a[1].Texts[i]
 		from := a[2].Integers[i]
-		length := int64(utf8.RuneCountInString(by))
+		length := int64(runeCount(by))
 		if len(a) > 3 {
 			length = a[3].Integers[i]
 		}
@@ -110,7 +97,7 @@ var stringFunctions = []Function{
 		if at < 0 {
 			return 0
 		}
-		return utf8.RuneCountInString(a[0].Texts[i][:at]) + 1
+		return runeCount(a[0].Texts[i][:at]) + 1
 	})},
 	{Name: "starts_with", Signatures: "text text → boolean", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		to.Bools[i] = strings.HasPrefix(a[0].Texts[i], a[1].Texts[i])
@@ -123,17 +110,7 @@ var stringFunctions = []Function{
 		if n == 0 {
 			return errors.New("the field number of split_part must not be 0: count from 1, or from -1 at the end")
 		}
-		parts := []string{s}
-		if by != "" {
-			parts = strings.Split(s, by)
-		}
-		if n < 0 {
-			n += int64(len(parts)) + 1
-		}
-		to.Texts[i] = ""
-		if n >= 1 && n <= int64(len(parts)) {
-			to.Texts[i] = parts[n-1]
-		}
+		to.Texts[i] = splitPart(s, by, n)
 		return nil
 	}},
 	{Name: "split_index", Signatures: "text text integer → text", Result: Nullable,
@@ -183,8 +160,8 @@ var stringFunctions = []Function{
 		Kernel: text(func(a []*table.Vector, i int) string { return quoteIdentifier(a[0].Texts[i]) })},
 	{Name: "quote_literal", Signatures: "text → text",
 		Kernel: text(func(a []*table.Vector, i int) string { return quoteLiteral(a[0].Texts[i]) })},
-	{Name: "concat", Typing: Variadic, CalledOnNull: true, Result: NotNull, Kernel: concat},
-	{Name: "concat_ws", Typing: Variadic, CalledOnNull: true, Kernel: concatWithSeparator},
+	{Name: "concat", Typing: Variadic, CalledOnNull: true, Result: NotNull, New: infallible(concat)},
+	{Name: "concat_ws", Typing: Variadic, CalledOnNull: true, New: infallible(concatWithSeparator)},
 	{Name: "format", Typing: Variadic, CalledOnNull: true, Kernel: format},
 }
 
@@ -194,34 +171,7 @@ func length(e *Call) (Kernel, error) {
 	if e.Args[0].Type().Kind == table.Bytes {
 		return octetLength, nil
 	}
-	return count(func(a []*table.Vector, i int) int { return utf8.RuneCountInString(a[0].Texts[i]) }), nil
-}
-
-func concat(all []*table.Vector, to *table.Vector, i int) error {
-	var b strings.Builder
-	for _, v := range all {
-		if !v.Null(i) {
-			b.WriteString(v.Texts[i])
-		}
-	}
-	to.Texts[i] = b.String()
-	return nil
-}
-
-// concatWithSeparator joins the arguments that are not NULL, with the first argument between them.
-func concatWithSeparator(all []*table.Vector, to *table.Vector, i int) error {
-	if all[0].Null(i) {
-		setNull(to, i)
-		return nil
-	}
-	var parts []string
-	for _, v := range all[1:] {
-		if !v.Null(i) {
-			parts = append(parts, v.Texts[i])
-		}
-	}
-	to.Texts[i] = strings.Join(parts, all[0].Texts[i])
-	return nil
+	return count(func(a []*table.Vector, i int) int { return runeCount(a[0].Texts[i]) }), nil
 }
 
 // format substitutes arguments for %s, %I (an identifier) and %L (a quoted literal).
@@ -296,6 +246,9 @@ func runeSlice(s string, from, to int64) string {
 	if from >= to {
 		return ""
 	}
+	if head := s[:min(to, int64(len(s)))]; isASCII(head) {
+		return head[min(from, int64(len(head))):]
+	}
 	begin, n := len(s), int64(0)
 	for at := range s {
 		if n == from {
@@ -362,7 +315,7 @@ func pad(left bool) Kernel {
 		if len(a) > 2 {
 			fill = a[2].Texts[i]
 		}
-		missing := n - int64(utf8.RuneCountInString(s))
+		missing := n - int64(runeCount(s))
 		switch {
 		case missing <= 0 || fill == "":
 			to.Texts[i] = runeSlice(s, 0, n)
@@ -370,7 +323,7 @@ func pad(left bool) Kernel {
 		case n > MaxString/4:
 			return errTooLong
 		}
-		size := int64(utf8.RuneCountInString(fill))
+		size := int64(runeCount(fill))
 		more := runeSlice(strings.Repeat(fill, int(missing/size)+1), 0, missing)
 		to.Texts[i] = s + more
 		if left {

@@ -113,6 +113,7 @@ func (z zones) find(name string) (*time.Location, error) {
 	if l := z[name]; l != nil {
 		return l, nil
 	}
+	name = strings.Clone(name)
 	l, err := time.LoadLocation(name)
 	for _, other := range []string{strings.ToUpper(name), initcap(name)} { // utc, europe/berlin
 		if err != nil {

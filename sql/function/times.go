@@ -161,11 +161,16 @@ func withFractionOfDay(date table.Number, at int64) table.Number {
 	return sum
 }
 
-func truncateTime(unit string, at int64) int64 {
-	micros := map[string]int64{
-		"microsecond": 1, "millisecond": 1000, "second": second, "minute": 60 * second, "hour": 3600 * second, "day": day,
+// unitLength returns the length of a unit of at most a day in microseconds, and 0 for any other unit.
+func unitLength(unit string) int64 {
+	if length := spanUnits[unit].Micros; length <= day {
+		return length
 	}
-	if n := micros[unit]; n > 0 {
+	return 0
+}
+
+func truncateTime(unit string, at int64) int64 {
+	if n := unitLength(unit); n > 0 {
 		return FloorDiv(at, n) * n
 	}
 	t := time.UnixMicro(at).UTC()

@@ -157,3 +157,8 @@ func (s *source[T]) Reader(ctx *operator.ReaderContext) (operator.Reader[T], err
 	own.Context = r.with(ctx.Context)
 	return s.files(r.location, r).Reader(&own)
 }
+
+// LendingReader returns a reader for the SQL engine; see [lake.Lending].
+func (s *source[T]) LendingReader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
+	return lake.Lending(s.Reader(ctx))
+}

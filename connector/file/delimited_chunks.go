@@ -20,8 +20,8 @@ type delimitedChunks struct {
 
 type delimitedColumn struct {
 	table.Column
-	position int           // among the fields, or -1
-	fixed    *table.Vector // the partition value, or nil
+	position int       // among the fields, or -1
+	fixed    *constant // the partition value, or nil
 	set      fieldSetter
 }
 
@@ -67,7 +67,7 @@ func (c *delimitedChunks) read(into *operator.Records[table.Chunk], _ int) (done
 	}
 	for i, v := range c.of {
 		if v.fixed != nil {
-			chunk.Columns[i] = v.fixed.Pick(firstRow[:chunk.Rows])
+			chunk.Columns[i] = v.fixed.repeat(chunk.Rows, false)
 		} else {
 			chunk.Columns[i] = chunk.Columns[i].First(chunk.Rows)
 		}

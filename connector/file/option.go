@@ -40,6 +40,8 @@ type settings struct {
 	// convert, if set, makes lines of a file.
 	convert func(*input) (io.ReadCloser, error)
 
+	footers *footerCache // default: a new one
+
 	fs  fileSystem // default: the operating system's
 	url string     // of a bucket, which is opened when the job runs
 
@@ -60,6 +62,9 @@ const (
 )
 
 func (s *settings) ensureDefaults() {
+	if s.footers == nil {
+		s.footers = new(footerCache)
+	}
 	if s.splitSize == 0 {
 		s.splitSize = defaultSplitSize
 	}

@@ -33,6 +33,7 @@ type orcChunks struct {
 
 	batch    int // its number of rows
 	selected []int32
+	output   []table.Vector // of lent chunks
 }
 
 func openORC(in *input, d splitData, sql bool) (*orcChunks, error) {
@@ -81,7 +82,7 @@ func orcError(path string, err error) error {
 
 // planStripes makes splits of runs of stripes with about SplitSize bytes.
 func planStripes(fsys fileSystem, f found, set *settings) ([]extent, error) {
-	return planGroups(fsys, f, set, func(in io.ReaderAt) (sizes []int64, _ error) {
+	return planGroups(fsys, f, set, func(in inFile) (sizes []int64, _ error) {
 		file, err := orc.Open(in, f.size)
 		if err != nil {
 			return nil, err
@@ -152,7 +153,7 @@ func (c *orcChunks) advance() (int64, error) {
 // skips reports whether the statistics of some rows rule all of them out.
 func (c *orcChunks) skips(rows int64, statistics func(*orcColumn) (table.ColumnStatistics, error)) (_ bool, err error) {
 	for i, v := range c.of {
-		if len(c.conditions[i]) == 0 || v.convert != nil || v.fixed != nil {
+		if len(c.conditions[i]) == 0 || v.convert != nil || v.fixed != nil && !v.fixed.Null(0) {
 			continue
 		}
 		s := table.ColumnStatistics{Nulls: rows, NullsKnown: true}
@@ -168,6 +169,7 @@ func (c *orcChunks) skips(rows int64, statistics func(*orcColumn) (table.ColumnS
 
 // openStripe opens the current stripe, or skips it or the whole split.
 func (c *orcChunks) openStripe(rows int64) error {
+	c.refreshConditions()
 	if skip, _ := c.skips(c.file.Rows, func(v *orcColumn) (table.ColumnStatistics, error) { return c.file.Statistics(v.index), nil }); skip {
 		c.row = c.total
 		return nil
@@ -222,10 +224,16 @@ func (c *orcChunks) readBatch() (chunk table.Chunk, err error) {
 		}
 		c.selected = c.selected[:len(passed)]
 	}
-	chunk = table.Chunk{Rows: len(c.selected), Columns: make([]table.Vector, c.width)}
+	if !c.lends || c.output == nil {
+		c.output = make([]table.Vector, c.width)
+	}
+	chunk = table.Chunk{Rows: len(c.selected), Columns: c.output, Lent: c.lends}
 	for i, v := range c.of[:c.width] {
 		if chunk.Columns[i], err = c.vector(v); err != nil {
 			return chunk, err
+		}
+		if c.lends {
+			continue
 		}
 		if chunk.Rows == c.batch { // The chunk owns the memory now.
 			v.values = table.Vector{}
@@ -248,11 +256,7 @@ var allRows = func() (all [rowsPerChunk]int32) {
 func (c *orcChunks) vector(v *orcColumn) (table.Vector, error) {
 	n := len(c.selected)
 	if v.fixed != nil {
-		return v.fixed.Pick(firstRow[:n]), nil
-	} else if v.Column == nil {
-		values := table.NewVector(v.is.Type.Kind.Store(), n)
-		values.Nulls = slices.Repeat([]bool{true}, n)
-		return values, nil
+		return v.fixed.repeat(n, c.lends), nil
 	}
 	if !v.decoded {
 		if err := v.Read(&v.values); errors.Is(err, orc.ErrBatchTooLarge) {
@@ -263,13 +267,19 @@ func (c *orcChunks) vector(v *orcColumn) (table.Vector, error) {
 		v.decoded = true
 	}
 	values := v.values
-	if n < c.batch {
+	if n < c.batch && c.lends {
+		values = *v.selected.Gather(&v.values, c.selected)
+	} else if n < c.batch {
 		values = values.Pick(c.selected)
 	}
 	if v.convert != nil {
 		if i, reason := v.convert(&values, n); reason != "" {
 			return values, refused(c.d.Path, "has a value in row %d that cannot be read: column %q: %s", c.fileRow(c.row+int64(c.selected[i])), v.is.Name, reason)
 		}
+	}
+	if c.lends {
+		narrowDecimals(&values, &v.units)
+		values.Form.Stable = values.Texts != nil && 4*n >= c.batch // A few strings must not keep those of the batch alive.
 	}
 	return values, nil
 }

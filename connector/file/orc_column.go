@@ -3,6 +3,7 @@ package file
 import (
 	"unsafe"
 
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/internal/format/orc"
 	"github.com/weirflow/weir/table"
@@ -12,11 +13,13 @@ import (
 type orcColumn struct {
 	*orc.Column // nil if the file lacks it
 	is          table.Column
-	index       int           // in the file
-	convert     conversion    // nil if the values are used as they are decoded
-	fixed       *table.Vector // the partition value of a column that the file lacks, or nil
+	index       int        // in the file
+	convert     conversion // nil if the values are used as they are decoded
+	fixed       *constant  // the value of a column that the file lacks, or nil
 	values      table.Vector
-	decoded     bool // values has the current batch
+	decoded     bool          // values has the current batch
+	selected    vector.Buffer // the memory of lent vectors
+	units       []int64
 }
 
 // conversion replaces a vector of n values with one of another type, and leaves the memory of the old one unchanged. It
@@ -28,6 +31,7 @@ func (c *orcChunks) add(want table.Column, i int) (err error) {
 	v := &orcColumn{is: want, index: i}
 	c.of = append(c.of, v)
 	if i < 0 {
+		v.fixed = nullConstant(want.Type)
 		return nil
 	}
 	if v.Column, err = c.reader.Column(i); err != nil {

@@ -3,13 +3,11 @@ package file
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"reflect"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/layout"
-	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/operator"
 )
 
@@ -70,8 +68,8 @@ func (c parquetCursor[T]) read(into *operator.Records[T], max int) (bool, error)
 
 // planRowGroups makes splits of runs of row groups with about SplitSize bytes.
 func planRowGroups(fsys fileSystem, f found, set *settings) ([]extent, error) {
-	return planGroups(fsys, f, set, func(in io.ReaderAt) (sizes []int64, _ error) {
-		footer, err := parquet.ReadFooter(in, f.size)
+	return planGroups(fsys, f, set, func(in inFile) (sizes []int64, _ error) {
+		footer, err := set.footers.read(in, f.path, f.size, true)
 		if err != nil {
 			return nil, err
 		}
@@ -83,7 +81,7 @@ func planRowGroups(fsys fileSystem, f found, set *settings) ([]extent, error) {
 }
 
 // planGroups splits a file whose footer has the sizes of its row groups or stripes.
-func planGroups(fsys fileSystem, f found, set *settings, sizesOf func(io.ReaderAt) ([]int64, error)) ([]extent, error) {
+func planGroups(fsys fileSystem, f found, set *settings, sizesOf func(inFile) ([]int64, error)) ([]extent, error) {
 	if f.size < 2*set.splitSize {
 		// Its footer need not be read here; the reader takes what row groups there are.
 		return []extent{{0, allGroups, f.size}}, nil

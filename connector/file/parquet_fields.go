@@ -161,7 +161,9 @@ func (c *parquetRows) want(i int, f field) error {
 
 func (c *parquetRows) add(col *parquetColumn) (err error) {
 	c.columns = append(c.columns, col)
-	col.values, err = c.footer.Column(c.in, col.index)
+	if col.values, err = c.footer.Column(c.in, col.index); err == nil {
+		col.values.Use(c.buffers)
+	}
 	return err
 }
 

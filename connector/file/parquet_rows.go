@@ -32,6 +32,7 @@ type parquetRows struct {
 	env     *environment
 	record  *layout.Type
 	footer  *parquet.Footer
+	buffers *parquet.Memory
 	columns []*parquetColumn
 	tested  bool // some column has a condition, or rows are deleted
 	nothing bool // no row can meet them
@@ -115,7 +116,8 @@ func (c *parquetRows) seek() (int64, error) {
 
 // readFooter gives the names of the file's columns.
 func (c *parquetRows) readFooter() (names []string, err error) {
-	if c.footer, err = parquet.ReadFooter(c.in, c.d.Size); err != nil {
+	c.buffers = parquet.NewMemory()
+	if c.footer, err = c.env.set.footers.read(c.in, c.d.Path, c.d.Size, c.d.End != allGroups); err != nil {
 		if errors.Is(err, parquet.ErrDamaged) {
 			err = c.notParquet(err)
 		}
@@ -432,7 +434,10 @@ func (c *parquetRows) place(row int64) string {
 
 func (c *parquetRows) position() position { return rowPosition(&c.d, c.row, c.total) }
 
-func (c *parquetRows) close() error { return nil }
+func (c *parquetRows) close() error {
+	c.buffers.Release()
+	return nil
+}
 
 // at is the field of record i.
 func (f *field) at(p unsafe.Pointer, i int, stride uintptr) unsafe.Pointer {

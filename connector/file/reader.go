@@ -38,6 +38,10 @@ type environment struct {
 	documents bool
 	// warned reports that the reader has logged a column that the schema lacks.
 	warned bool
+	// lends allows the cursors of a table to return lent chunks. Those of row formats then share vectors.
+	lends        bool
+	vectors      *rowVectors
+	restrictions []restriction
 }
 
 // bad hands over a bad record. raw may be of any length.

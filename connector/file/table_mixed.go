@@ -97,7 +97,7 @@ func openMixed(in *input, d splitData, env *environment, columns []table.Column,
 }
 
 // partitionVector returns the value that all rows of a file have in a partition column, or nil for another column.
-func partitionVector(d *splitData, c table.Column) (*table.Vector, error) {
+func partitionVector(d *splitData, c table.Column) (*constant, error) {
 	text, ok := d.Values[c.Name]
 	if !ok {
 		return nil, nil
@@ -108,7 +108,7 @@ func partitionVector(d *splitData, c table.Column) (*table.Vector, error) {
 	} else if err := v.SetText(c.Type, 0, *text); err != nil {
 		return nil, refused(d.Path, "has the partition value %q in the column %q: %v", *text, c.Name, err)
 	}
-	return &v, nil
+	return newConstant(v), nil
 }
 
 // placeholderName matches the names that Hive 1 gives to the columns of ORC files.
@@ -140,7 +140,9 @@ func openMixedORC(in *input, d splitData, l *Layout, columns []table.Column) (*o
 		if err := c.add(want, i); err != nil {
 			return nil, err
 		}
-		c.of[len(c.of)-1].fixed = fixed
+		if fixed != nil {
+			c.of[len(c.of)-1].fixed = fixed
+		}
 	}
 	return c, nil
 }

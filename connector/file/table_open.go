@@ -74,6 +74,7 @@ func OpenDefined(ctx context.Context, d *connector.Definition) (*Table, error) {
 
 // withFiles lists the files, detects their format, and calls describe with those that are not empty.
 func (t *Table) withFiles(ctx context.Context, mayBeEmpty bool, describe func(*sampler) error) (err error) {
+	t.options.footers = new(footerCache) // The scans use the footers from which the schema is read.
 	o, own := t.options, t.options.settings
 	own.ensureDefaults()
 	if t.shownPath, own.url, err = sourceAt(o.path, &own, nil); err != nil {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
+	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
@@ -17,6 +19,14 @@ type parquetChunks struct {
 	of    []*vectorColumn
 	names []string // of the file's columns
 	rows  []uint32 // the selection among the current rows
+
+	batch int // the number of current rows
+	// selections is the memory of rows, which each filter moves to the other half. passed and codes are scratch space.
+	selections [2][]uint32
+	passed     []int32
+	codes      []uint32
+	output     []table.Vector // of lent chunks
+	onLoan     bool           // the last read has returned a lent chunk
 }
 
 // vectorColumn is a column of a file that fills a vector.
@@ -27,15 +37,18 @@ type vectorColumn struct {
 	nested  *nestedColumn
 	wider   *table.Type // the table's type, if the values are read with the type of is and then converted
 	index   int
-	fixed   *table.Vector   // the partition value of a column that the file lacks, or nil
+	fixed   *constant       // the value of a column that the file lacks, or nil
+	lender  *columnLender   // nil if the values go through fill
+	filled  table.Vector    // the memory of other lent vectors
 	entries *parquet.Slices // the dictionary whose strings are copied to own
 	own     []string
-	taken   *parquet.Values // the current rows
+	taken   *parquet.Values // the current rows, or nil if they have not been decoded
 	some    parquet.Values  // the selected ones among them
 }
 
 func openParquetTable(in *input, d splitData, env *environment, columns []table.Column) (*parquetChunks, error) {
 	c := &parquetChunks{parquetRows: parquetRows{in: in, d: d, env: env, group: int(d.Start)}, pushdown: newPushdown(len(columns))}
+	c.lends = env.lends
 	if err := c.begin(columns); err != nil {
 		return nil, c.failed(err)
 	}
@@ -62,6 +75,9 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 		} else if v.fixed == nil && !of.Optional {
 			return refused(c.d.Path, "has no column %q, which other files have; its columns are %q", of.Name, names)
 		}
+		if v.fixed == nil && v.index < 0 {
+			v.fixed = nullConstant(of.Type)
+		}
 		c.of = append(c.of, v)
 	}
 	skip, err := c.seek()
@@ -71,18 +87,23 @@ func (c *parquetChunks) begin(columns []table.Column) (err error) {
 	if err := c.openGroup(); err != nil {
 		return err
 	}
+	return c.skip(skip)
+}
+
+// skip passes over rows of the current row group.
+func (c *parquetChunks) skip(rows int64) error {
 	for col := range c.opened {
-		if err := col.Skip(skip); err != nil {
+		if err := col.Skip(rows); err != nil {
 			return err
 		}
 	}
 	for col := range c.nestedColumns {
-		if err := col.Skip(skip); err != nil {
+		if err := col.Skip(rows); err != nil {
 			return err
 		}
 	}
-	c.row += skip
-	c.left -= skip
+	c.row += rows
+	c.left -= rows
 	return nil
 }
 
@@ -96,7 +117,7 @@ func (c *parquetChunks) fixVector(v *vectorColumn) error {
 	if err := value.SetText(v.is.Type, 0, *text); err != nil {
 		return refused(c.d.Path, "has the partition value %q in the column %q: %v", *text, v.is.Name, err)
 	}
-	v.fixed = &value
+	v.fixed = newConstant(value)
 	return nil
 }
 
@@ -123,6 +144,8 @@ func (c *parquetChunks) nestedColumns(yield func(*nestedColumn) bool) {
 }
 
 func (c *parquetChunks) openGroup() error {
+	c.findSatisfied()
+	c.expect()
 	for col := range c.nestedColumns {
 		if err := col.Open(c.group); err != nil {
 			return err
@@ -138,72 +161,152 @@ func (c *parquetChunks) openGroup() error {
 	return nil
 }
 
+// expect lets a file in a bucket prefetch the columns of the next row group.
+func (c *parquetChunks) expect() {
+	var ranges []object.Range
+	add := func(column int) {
+		if from, to := c.footer.Range(c.group, column); !slices.Contains(ranges, object.Range{From: from, To: to}) {
+			ranges = append(ranges, object.Range{From: from, To: to})
+		}
+	}
+	for _, v := range c.of {
+		if v.schema != nil {
+			add(v.index)
+		}
+	}
+	for _, col := range c.columns {
+		add(col.index)
+	}
+	c.in.ahead(ranges...)
+}
+
 func (c *parquetChunks) wanted() []wanted { return nil }
 
+// close releases the buffers, unless a chunk still refers to them.
+func (c *parquetChunks) close() error {
+	if c.onLoan {
+		return nil
+	}
+	return c.parquetRows.close()
+}
+
+// read returns at most one chunk. A lent chunk is not reported as the last one, so that close can release its memory.
 func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, error) {
-	for c.left == 0 && c.row < c.total {
-		if c.skipsGroup() {
-			c.row += c.footer.Groups[c.group].Rows
-			c.group++
-		} else if err := c.openGroup(); err != nil {
+	c.onLoan = false
+	for until := c.row + mostLooked; c.row < min(until, c.total); {
+		if err := c.nextBatch(); err != nil {
+			return false, c.failed(err)
+		} else if c.batch == 0 {
+			continue
+		}
+		if err := c.filterRows(); err != nil {
+			return false, err
+		}
+		chunk, err := c.chunk()
+		if err != nil {
+			return false, err
+		}
+		if err := c.endBatch(); err != nil {
 			return false, c.failed(err)
 		}
+		if chunk.Rows > 0 {
+			into.Values = append(into.Values, chunk)
+			c.onLoan = chunk.Lent
+			break
+		}
+	}
+	return c.row >= c.total && !c.onLoan, nil
+}
+
+// nextBatch determines the current rows, and selects those that are not deleted. There are none if it has skipped a row
+// group or a page.
+func (c *parquetChunks) nextBatch() error {
+	c.batch = 0
+	if c.left == 0 {
+		if !c.skipsGroup() {
+			return c.openGroup()
+		}
+		c.row += c.footer.Groups[c.group].Rows
+		c.group++
+		return nil
+	}
+	if rows, err := c.skipsPage(); err != nil || rows > 0 {
+		return cmp.Or(err, c.skip(rows))
 	}
 	n := int(min(c.left, rowsPerChunk))
-	if n == 0 {
-		return true, nil
-	}
 	for col := range c.opened {
 		left, err := col.Left()
-		if err == nil && left == 0 {
-			err = fmt.Errorf("%w: a column ends %d rows too early", parquet.ErrDamaged, c.left)
-		}
 		if err != nil {
-			return false, c.failed(err)
+			return err
+		} else if left == 0 {
+			return fmt.Errorf("%w: a column ends %d rows too early", parquet.ErrDamaged, c.left)
 		}
 		n = min(n, left) // A chunk ends at the end of a page.
 	}
 	for col := range c.nestedColumns {
 		n = min(n, col.limit())
 	}
-	if err := c.take(n); err != nil {
-		return false, c.failed(err)
+	c.batch = n
+	c.rows = everyRow[:n]
+	if !c.tested {
+		return nil
 	}
-	if err := c.filterRows(n); err != nil {
-		return false, err
-	}
-	if len(c.rows) > 0 {
-		chunk := table.Chunk{Rows: len(c.rows), Columns: make([]table.Vector, c.width)}
-		for i, v := range c.of[:c.width] {
-			if c.gives != nil && !c.gives[i] {
-				continue
-			}
-			if err := c.vector(&chunk.Columns[i], v, n); err != nil {
-				return false, err
-			}
-		}
-		into.Values = append(into.Values, chunk)
-	}
-	c.row += int64(n)
-	c.left -= int64(n)
-	return c.row >= c.total, nil
+	err := c.choose(n)
+	c.rows = c.chosen
+	return err
 }
 
-// take decodes the next n rows, and selects those that are not deleted.
-func (c *parquetChunks) take(n int) (err error) {
-	c.rows = append(c.rows[:0], everyRow[:n]...)
-	if c.tested {
-		err = c.choose(n)
-		c.rows = append(c.rows[:0], c.chosen...)
+// take decodes a column of the current rows, unless that has been done.
+func (c *parquetChunks) take(v *vectorColumn) (err error) {
+	switch {
+	case v.nested != nil && !v.nested.taken:
+		v.nested.taken = true
+		err = v.nested.take(c.batch, c.rows)
+	case v.schema != nil && v.taken == nil:
+		v.taken, err = v.Take(c.batch)
 	}
-	for i := 0; i < len(c.of) && err == nil; i++ {
-		if v := c.of[i]; v.nested != nil {
-			err = v.nested.take(n, c.rows)
-		} else if v.schema != nil {
-			v.taken, err = v.Take(n)
+	if err != nil {
+		return c.failed(err)
+	}
+	return nil
+}
+
+// endBatch skips the current rows in the columns that were not needed.
+func (c *parquetChunks) endBatch() (err error) {
+	for _, v := range c.of {
+		if v.nested != nil {
+			err = c.take(v)
+			v.nested.taken = false
+		} else if v.schema != nil && v.taken == nil {
+			err = v.Skip(int64(c.batch))
+		}
+		if err != nil {
+			return err
+		}
+		v.taken = nil
+	}
+	c.row += int64(c.batch)
+	c.left -= int64(c.batch)
+	return nil
+}
+
+// chunk returns the selected rows, if there are any.
+func (c *parquetChunks) chunk() (table.Chunk, error) {
+	if len(c.rows) == 0 {
+		return table.Chunk{}, nil
+	}
+	if !c.lends || c.output == nil {
+		c.output = make([]table.Vector, c.width)
+	}
+	for i, v := range c.of[:c.width] {
+		if c.gives != nil && !c.gives[i] {
+			continue
+		}
+		if err := c.vector(&c.output[i], v); err != nil {
+			return table.Chunk{}, err
 		}
 	}
-	return err
+	return table.Chunk{Rows: len(c.rows), Columns: c.output, Lent: c.lends}, nil
 }
 
 // firstRow repeats the first value for all rows of a chunk, and everyRow is the identity selection.
@@ -214,32 +317,46 @@ var firstRow, everyRow = func() (first [rowsPerChunk]int32, every [rowsPerChunk]
 	return first, every
 }()
 
-// vector sets to to the column's values in the selected rows among the current n. It reuses the memory of to.
-func (c *parquetChunks) vector(to *table.Vector, v *vectorColumn, n int) error {
-	left, values := len(c.rows), v.taken
-	check := func(row int, reason string) error {
-		if reason == "" {
-			return nil
-		}
-		return refused(c.d.Path, "has a value in row %d that cannot be read: column %q: %s", c.row+int64(c.rows[row])+1, v.is.Name, reason)
+// vector sets to to the column's values in the selected rows. If the cursor lends, they are valid until the next call for
+// the column. Otherwise it reuses the memory of to.
+func (c *parquetChunks) vector(to *table.Vector, v *vectorColumn) error {
+	if err := c.take(v); err != nil {
+		return err
 	}
 	switch {
-	case v.nested != nil:
-		return check(v.nested.fill(to, c.rows))
 	case v.fixed != nil:
-		*to = v.fixed.Pick(firstRow[:left])
+		*to = v.fixed.repeat(len(c.rows), c.lends)
 		return nil
-	case v.schema == nil:
-		*to = table.NewVector(v.is.Type.Kind.Store(), left)
-		for row := range left {
-			to.SetNull(row, left)
-		}
+	case v.lender != nil && v.lender.lend(to, v.taken, c.rows, c.batch, c.expectedRows()):
 		return nil
-	case left < n:
-		values.Only(c.rows, &v.some)
-		values = &v.some
+	case !c.lends:
+		return c.convert(to, v)
 	}
-	return check(v.fill(to, values, left))
+	err := c.convert(&v.filled, v)
+	*to = v.filled
+	to.Form.Stable = to.Texts != nil
+	return err
+}
+
+// expectedRows estimates how many of the remaining rows of the row group get as far as the selected ones.
+func (c *parquetChunks) expectedRows() int64 { return c.left * int64(len(c.rows)) / int64(c.batch) }
+
+// convert sets to to a flat vector of the selected rows, whose strings are immutable. It reuses the memory of to.
+func (c *parquetChunks) convert(to *table.Vector, v *vectorColumn) error {
+	row, reason := 0, ""
+	switch {
+	case v.nested != nil:
+		row, reason = v.nested.fill(to, c.rows)
+	case len(c.rows) < c.batch:
+		v.taken.Only(c.rows, &v.some)
+		row, reason = v.fill(to, &v.some, len(c.rows))
+	default:
+		row, reason = v.fill(to, v.taken, c.batch)
+	}
+	if reason == "" {
+		return nil
+	}
+	return refused(c.d.Path, "has a value in row %d that cannot be read: column %q: %s", c.row+int64(c.rows[row])+1, v.is.Name, reason)
 }
 
 // describeParquet sets the schema and the statistics from the footers of the sampled files.
@@ -277,7 +394,7 @@ func footerOf(set *settings, f found) (*parquet.Footer, error) {
 		return nil, external(true, fmt.Errorf("file: opening %s to read its schema: %w", f.path, err))
 	}
 	defer in.Close()
-	footer, err := parquet.ReadFooter(in, f.size)
+	footer, err := set.footers.read(in, f.path, f.size, true)
 	if err != nil {
 		return nil, fmt.Errorf("file: the footer of %s cannot be read: %w", f.path, err)
 	}

@@ -57,10 +57,11 @@ func fieldType(f parquet.Field) table.Type {
 // nestedColumn reads a list, a map or a struct.
 type nestedColumn struct {
 	*parquet.Nested
-	set  jsonrow.Setter
-	json []byte // the current rows
-	ends []int
-	read int // the number of rows in json
+	set   jsonrow.Setter
+	json  []byte // the current rows
+	ends  []int
+	read  int  // the number of rows in json
+	taken bool // the current rows have been read
 }
 
 // take reads some of the next n rows, and skips the others. It always reads the first one, as a sample for limit.

@@ -45,8 +45,15 @@ func (c *parquetChunks) openColumn(v *vectorColumn) error {
 		return err
 	}
 	v.schema = s
-	v.Column, err = c.footer.Column(c.in, v.index)
-	return err
+	if v.Column, err = c.footer.Column(c.in, v.index); err != nil {
+		return err
+	}
+	v.Use(c.buffers)
+	v.InPlace()
+	if c.lends {
+		v.lender = newColumnLender(v, c.buffers)
+	}
+	return nil
 }
 
 // storedAs reports whether a data file may store a table's column of the type declared as s, which has the type stored.

@@ -20,9 +20,10 @@ func (c *vectorColumn) fill(to *table.Vector, v *parquet.Values, n int) (row int
 }
 
 func (c *vectorColumn) fillStored(to *table.Vector, v *parquet.Values, n int) (row int, reason string) {
-	to.Nulls = nil
-	if v.Nulls != nil {
-		to.Nulls = append(to.Nulls, v.Nulls[:n]...)
+	if v.Nulls == nil {
+		to.Nulls = nil
+	} else {
+		to.Nulls = append(to.Nulls[:0], v.Nulls[:n]...)
 	}
 	s := c.schema
 	switch c.is.Type.Kind {

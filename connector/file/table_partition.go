@@ -142,7 +142,7 @@ func (t *Table) addComputed(s *source[table.Chunk], columns []string, predicates
 		if t.filtersOut(d.Path, predicates) {
 			return skippedSplit(d.Path), nil
 		}
-		c := &computedCursor{constants: make([]*table.Vector, len(columns)), rowColumn: -1}
+		c := &computedCursor{constants: make([]*constant, len(columns)), rowColumn: -1, output: make([]table.Vector, len(columns))}
 		for i, name := range columns {
 			switch {
 			case t.isStored(name):
@@ -151,10 +151,10 @@ func (t *Table) addComputed(s *source[table.Chunk], columns []string, predicates
 			case name == table.SplitColumn:
 				const offsetBits = 40
 				file, _ := slices.BinarySearch(t.places, placeOf(d.Path))
-				c.constants[i] = &table.Vector{Integers: []int64{int64(file)<<offsetBits + d.Start}}
+				c.constants[i] = newConstant(table.Vector{Integers: []int64{int64(file)<<offsetBits + d.Start}})
 			default:
 				v, err := t.constant(d.Path, name)
-				c.constants[i] = &v
+				c.constants[i] = newConstant(v)
 				if err != nil {
 					return nil, err
 				}
@@ -170,8 +170,9 @@ func (t *Table) addComputed(s *source[table.Chunk], columns []string, predicates
 // computedCursor inserts the columns that a file does not store.
 type computedCursor struct {
 	cursor[table.Chunk]
-	constants []*table.Vector // by output column
+	constants []*constant // by output column
 	rowColumn int
+	output    []table.Vector // reused for lent chunks, of which a read returns at most one
 }
 
 func (c *computedCursor) read(into *operator.Records[table.Chunk], max int) (bool, error) {
@@ -180,13 +181,16 @@ func (c *computedCursor) read(into *operator.Records[table.Chunk], max int) (boo
 	for i := range into.Values {
 		chunk := &into.Values[i]
 		stored := chunk.Columns
-		chunk.Columns = make([]table.Vector, len(c.constants))
+		chunk.Columns = c.output
+		if !chunk.Lent {
+			chunk.Columns = make([]table.Vector, len(c.constants))
+		}
 		for j, constant := range c.constants {
 			switch to := &chunk.Columns[j]; {
 			case constant != nil:
-				*to = constant.Pick(firstRow[:chunk.Rows])
+				*to = constant.repeat(chunk.Rows, chunk.Lent)
 			case j == c.rowColumn:
-				to.Integers = make([]int64, chunk.Rows)
+				to.Integers = slices.Grow(to.Integers[:0], chunk.Rows)[:chunk.Rows]
 				for row := range to.Integers {
 					to.Integers[row] = next + int64(row)
 				}

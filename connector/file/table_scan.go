@@ -76,7 +76,7 @@ func (t *Table) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 			for i, name := range p.Columns {
 				columns[i] = slices.Index(read, name)
 			}
-			c.addFilter(columns, p.NewFilter())
+			c.addFilter(columns, p.NewFilter()).violations = violations(p)
 			for _, w := range p.Conditions {
 				if i := slices.Index(read, w.Column); i >= 0 {
 					c.conditions[i] = append(c.conditions[i], w)
@@ -136,7 +136,11 @@ func (t *Table) source(columns []string, pushDown func(*pushdown)) *source[table
 	}
 	s.plan = t.planner()
 	s.open = func(in *input, d splitData, env *environment) (cursor[table.Chunk], error) {
-		c, has, err := t.open(in, d, env, of, pushDown)
+		c, has, err := t.open(in, d, env, of, func(c *pushdown) {
+			c.lends = env.lends
+			pushDown(c)
+			c.restrict(columns, env.restrictions)
+		})
 		if err != nil || has == nil {
 			return c, err
 		}

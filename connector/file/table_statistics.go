@@ -9,6 +9,7 @@ import (
 
 // skipsGroup reports whether the statistics of the next row group rule out every row.
 func (c *parquetChunks) skipsGroup() bool {
+	c.refreshConditions()
 	rows := c.footer.Groups[c.group].Rows
 	for i, v := range c.of {
 		if len(c.conditions[i]) > 0 && c.rulesOut(i, v.statistics(c.footer, c.group), rows) {
@@ -18,19 +19,85 @@ func (c *parquetChunks) skipsGroup() bool {
 	return false
 }
 
-// statistics summarises the column in a row group. The bounds go through the same conversion as the rows, which
-// preserves their order.
-func (c *vectorColumn) statistics(f *parquet.Footer, group int) (s table.ColumnStatistics) {
+// skipsPage returns the number of rows of a page that begins at the next row, if its statistics rule out all of them.
+func (c *parquetChunks) skipsPage() (int64, error) {
+	for i, v := range c.of {
+		if len(c.conditions[i]) == 0 || v.schema == nil || v.Loaded() {
+			continue
+		}
+		if left, err := v.Left(); err != nil {
+			return 0, err
+		} else if int64(left) == c.footer.Groups[c.group-1].Rows { // It has the statistics of the row group.
+			continue
+		}
+		rows, bounds, err := v.Next()
+		if err != nil || rows > 0 && c.rulesOut(i, v.summary(&bounds), int64(rows)) {
+			return int64(rows), err
+		}
+	}
+	return 0, nil
+}
+
+// findSatisfied marks the filters that all rows of the next row group pass, according to its statistics.
+func (c *parquetChunks) findSatisfied() {
+	rows := c.footer.Groups[c.group].Rows
+	for _, f := range c.filters {
+		if f.violations == nil {
+			continue
+		}
+		s := c.of[f.columns[0]].statistics(c.footer, c.group)
+		_, float := s.Min.(float64) // The bounds do not cover NaN.
+		f.satisfied = !float && !slices.ContainsFunc(f.violations, func(w table.Condition) bool { return w.MayMatch(s, rows) })
+	}
+}
+
+// opposites has the relation that a value other than NULL and NaN satisfies if it does not satisfy another.
+var opposites = [...]table.Relation{
+	table.IsEqual: table.IsNotEqual, table.IsNotEqual: table.IsEqual, table.IsLess: table.IsAtLeast, table.IsAtLeast: table.IsLess,
+	table.IsAtMost: table.IsGreater, table.IsGreater: table.IsAtMost, table.IsNotNull: table.IsNull,
+}
+
+// violations returns conditions of which a row satisfies at least one if it fails a predicate, or nil if none are known.
+func violations(p table.Predicate) []table.Condition {
+	if !p.Equivalent || len(p.Columns) != 1 || len(p.Conditions) == 0 {
+		return nil
+	}
+	all := []table.Condition{table.Null(p.Columns[0])}
+	for _, w := range p.Conditions {
+		switch {
+		case w.Validate() != nil:
+			return nil
+		case w.Relation == table.IsBetween:
+			all = append(all, table.Less(w.Column, w.Values[0]), table.Greater(w.Column, w.Values[1]))
+		case opposites[w.Relation] == 0:
+			return nil
+		default:
+			w.Relation = opposites[w.Relation]
+			all = append(all, w)
+		}
+	}
+	return all
+}
+
+// statistics summarises the column in a row group.
+func (c *vectorColumn) statistics(f *parquet.Footer, group int) table.ColumnStatistics {
 	switch {
-	case c.nested != nil, c.wider != nil, c.schema != nil && c.schema.Meaning == parquet.Decimal && c.is.Type.Kind != table.Decimal:
-		return s
-	case c.fixed != nil:
+	case c.nested != nil:
+		return table.ColumnStatistics{}
+	case c.fixed != nil && !c.fixed.Null(0):
 		value := c.fixed.Value(c.is.Type, 0)
 		return table.ColumnStatistics{Min: value, Max: value, NullsKnown: true, Distinct: 1}
 	case c.schema == nil || c.schema.Meaning == parquet.Null:
 		return table.ColumnStatistics{Nulls: f.Groups[group].Rows, NullsKnown: true}
 	}
-	b := f.Bounds(group, c.index)
+	return c.summary(new(f.Bounds(group, c.index)))
+}
+
+// summary converts the bounds of a row group or a page like its rows, which preserves their order.
+func (c *vectorColumn) summary(b *parquet.Bounds) (s table.ColumnStatistics) {
+	if c.wider != nil || c.schema.Meaning == parquet.Decimal && c.is.Type.Kind != table.Decimal {
+		return s
+	}
 	s.Nulls, s.NullsKnown, s.Distinct = max(b.Nulls, 0), b.Nulls >= 0, b.Distinct
 	if b.Len() != 2 {
 		return s

@@ -142,3 +142,8 @@ func (s *source) Info() operator.SourceInfo {
 	}
 	return info
 }
+
+// LendingReader returns a reader for the SQL engine; see [lake.Lending].
+func (s *source) LendingReader(ctx *operator.ReaderContext) (operator.Reader[table.Chunk], error) {
+	return lake.Lending(s.Reader(ctx))
+}

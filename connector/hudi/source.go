@@ -132,3 +132,8 @@ func (s *source[T]) Info() operator.SourceInfo {
 	}
 	return info
 }
+
+// LendingReader returns a reader for the SQL engine; see [lake.Lending].
+func (s *source[T]) LendingReader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
+	return lake.Lending(s.Reader(ctx))
+}

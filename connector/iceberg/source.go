@@ -228,3 +228,8 @@ var _ hybrid.Versioned = (*enumerator)(nil)
 
 // Version implements hybrid.Versioned.
 func (e *enumerator) Version() table.Version { return e.finder.Version }
+
+// LendingReader returns a reader for the SQL engine; see [lake.Lending].
+func (s *source[T]) LendingReader(ctx *operator.ReaderContext) (operator.Reader[T], error) {
+	return lake.Lending(s.Reader(ctx))
+}

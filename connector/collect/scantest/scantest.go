@@ -95,6 +95,9 @@ func (c *checker) typeOf(column string) table.Type {
 
 func (c *checker) start(r table.ScanRequest, from *sourcetest.State) *sourcetest.Job[table.Chunk] {
 	o := sourcetest.Options{Readers: 1 + c.rand.IntN(2), Seed: c.rand.Uint64(), Max: 1024, Real: true}
+	if c.rows != nil && o.Seed%2 == 0 { // Half of the scans after the first read as the SQL engine does.
+		return sourcetest.Start(c.t, borrowingSource(c.provider, r), o, from)
+	}
 	return sourcetest.Start(c.t, c.provider.Source(r), o, from)
 }
 

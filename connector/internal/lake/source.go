@@ -31,6 +31,14 @@ func (d *Defined) Chunks(request table.ScanRequest) Files[table.Chunk] {
 	}
 }
 
+// Lending makes a new reader of data files return lent chunks, whose vectors may be encoded.
+func Lending[T any](r operator.Reader[T], err error) (operator.Reader[T], error) {
+	if lender, ok := r.(interface{ Lend() }); ok {
+		lender.Lend()
+	}
+	return r, err
+}
+
 // Checked is a source of data files with the error of its table's options.
 type Checked[T any] struct {
 	operator.Source[T]

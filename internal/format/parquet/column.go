@@ -3,6 +3,8 @@ package parquet
 import (
 	"fmt"
 	"io"
+
+	"github.com/weirflow/weir/internal/base/kernel"
 )
 
 const (
@@ -12,6 +14,8 @@ const (
 	maxHeader = 16 << 20
 	// readAhead is read at once where pages are small.
 	readAhead = 128 << 10
+	// headerAhead replaces readAhead for a column with a [Memory], whose pages may be skipped.
+	headerAhead = 2 << 10
 )
 
 // Column reads the values of one column, row group by row group and page by page.
@@ -21,9 +25,14 @@ type Column struct {
 	schema *Schema
 	codec  Codec
 
+	memory  *Memory // may be nil
+	scratch *scratch
+	inPlace bool // see [Column.InPlace]
+
 	at, end int64  // of the chunk: what is behind buf
 	buf     []byte // read and not yet used
 	free    []byte // the memory that buf is in
+	freeAt  int64  // the place of free in the file
 	page    []byte // unpacked
 
 	chunk *chunk
@@ -34,7 +43,10 @@ type Column struct {
 	ahead bool       // head is that of the page that comes next
 	head  pageHeader // of a page with rows
 	left  int        // rows of the page in hand
-	ascii bool       // its texts are, as far as one can tell at a glance
+	// skipped is the number of rows that Skip has passed and that are not decoded yet: of the page in hand, or else of the
+	// next page.
+	skipped int
+	ascii   bool // its texts are, as far as one can tell at a glance
 
 	nested *leafReader // reads the levels instead, if the column is read as part of a nested row
 	levels hybrid      // 1 where a row has a value
@@ -42,8 +54,12 @@ type Column struct {
 	places hybrid
 
 	dictionary *Slices
-	entries    int // of the dictionary, without the last one
-	book       []byte
+	entries    int    // of the dictionary, without the last one
+	book       []byte // the bytes of its strings
+	bookValues Slices // its memory
+	// A dictionary page is read when a page needs it. Until then, bookAt is its place in the file.
+	bookHead pageHeader
+	bookAt   int64
 
 	flat    Slices // memory of values that are no dictionary
 	values  Values
@@ -57,8 +73,18 @@ func (f *Footer) Column(r io.ReaderAt, column int) (*Column, error) {
 	if !s.Flat {
 		return nil, fmt.Errorf("%w: the column %q has several values for each row", ErrUnsupported, s.Name)
 	}
-	return &Column{r: r, footer: f, schema: s}, nil
+	return &Column{r: r, footer: f, schema: s, scratch: new(scratch)}, nil
 }
+
+// Use makes a new column take its buffers from m, and read no more than it needs. If small reads are slow, the caller
+// should prefetch the column's [Footer.Range].
+func (c *Column) Use(m *Memory) {
+	c.memory = m
+	c.scratch = &m.scratch
+}
+
+// InPlace makes Take return numbers that are parts of their page and must not be modified, and leave [Values.ASCII] unset.
+func (c *Column) InPlace() { c.inPlace = true }
 
 // Open goes on with a row group.
 func (c *Column) Open(group int) error {
@@ -78,6 +104,8 @@ func (c *Column) Open(group int) error {
 	c.ahead = false
 	c.dictionary = nil
 	c.entries = 0
+	c.bookAt = 0
+	c.skipped = 0
 	c.chunk = k
 	c.pages = nil
 	c.count = 0
@@ -103,80 +131,103 @@ func (f *Footer) Range(group, column int) (from, to int64) {
 	return k.start, k.start + k.size
 }
 
-// Left is how many rows Take can return at most: those of a page. It is 0 at the column's end.
+// failed adds the name of the column to an error.
+func (c *Column) failed(err error) error { return fmt.Errorf("the column %q: %w", c.schema.Name, err) }
+
+// Left is how many rows Take can return at most: those of a page. It is 0 at the column's end. It reads only the header
+// of the page.
 func (c *Column) Left() (int, error) {
-	for c.left == 0 && c.rows > 0 {
-		err := c.peek()
-		if err == nil {
-			err = c.begin()
-		}
-		if err != nil {
-			return 0, fmt.Errorf("the column %q: %w", c.schema.Name, err)
-		}
+	if c.left > 0 || c.rows <= 0 {
+		return c.left - c.skipped, nil
 	}
-	return c.left, nil
+	if err := c.peek(); err != nil {
+		return 0, c.failed(err)
+	}
+	return int(c.head.values) - c.skipped, nil
 }
 
+// Loaded reports whether the page of the next row has been read.
+func (c *Column) Loaded() bool { return c.left > 0 }
+
 // Next is how many rows the next page has, and what is known of their values, before the page is
-// unpacked. It is 0 while a page is in hand, and at the column's end.
+// unpacked. It is 0 within a page, and at the column's end.
 func (c *Column) Next() (int, Bounds, error) {
-	if c.left > 0 || c.rows == 0 {
+	if c.left > 0 || c.skipped > 0 || c.rows == 0 {
 		return 0, Bounds{}, nil
 	}
 	if err := c.peek(); err != nil {
-		return 0, Bounds{}, fmt.Errorf("the column %q: %w", c.schema.Name, err)
+		return 0, Bounds{}, c.failed(err)
 	}
 	b, err := c.ofPage()
-	if err != nil {
-		return 0, Bounds{}, fmt.Errorf("the column %q: %w", c.schema.Name, err)
-	}
-	if c.head.indexed() {
+	if err == nil && c.head.indexed() {
+		err = c.readDictionary()
 		b.Entries = c.dictionary
+	}
+	if err != nil {
+		return 0, Bounds{}, c.failed(err)
 	}
 	return int(c.head.values), b, nil
 }
 
-// Skip passes over rows. Pages that have no other rows are not unpacked.
+// Skip passes over rows. They are decoded only if a later row of their page is taken.
 func (c *Column) Skip(rows int64) error {
 	for rows > 0 {
-		if c.left == 0 {
-			if c.rows == 0 {
-				return fmt.Errorf("the column %q: %w: it ends %d rows too early", c.schema.Name, ErrDamaged, rows)
-			}
-			if err := c.peek(); err != nil {
-				return fmt.Errorf("the column %q: %w", c.schema.Name, err)
-			}
-			if n := int64(c.head.values); n <= rows {
-				c.pass()
-				rows -= n
-				continue
-			}
-			if _, err := c.Left(); err != nil {
-				return err
-			}
-		}
-		n := int(min(int64(c.left), rows, 4096))
-		if _, err := c.Take(n); err != nil {
+		left, err := c.Left()
+		switch {
+		case err != nil:
 			return err
+		case left == 0:
+			return c.failed(fmt.Errorf("%w: it ends %d rows too early", ErrDamaged, rows))
+		case rows < int64(left):
+			c.skipped += int(rows)
+			return nil
+		case c.left == 0:
+			c.pass()
 		}
-		rows -= int64(n)
+		c.left = 0
+		c.skipped = 0
+		rows -= int64(left)
 	}
 	return nil
 }
 
 // Take decodes the next n rows, no more than are Left. The values are good until the next call.
 func (c *Column) Take(n int) (*Values, error) {
-	if n > c.left {
-		return nil, fmt.Errorf("parquet: %d rows were requested, but %d are left", n, c.left)
+	left, err := c.load()
+	if err != nil {
+		return nil, err
+	} else if n > left {
+		return nil, fmt.Errorf("parquet: %d rows were requested, but %d are left", n, left)
 	}
 	if err := c.take(n); err != nil {
-		return nil, fmt.Errorf("the column %q: %w", c.schema.Name, err)
+		return nil, c.failed(err)
 	}
 	c.left -= n
 	return &c.values, nil
 }
 
-func (c *Column) take(n int) error {
+// load is like Left, but also reads the page, and decodes its skipped rows.
+func (c *Column) load() (int, error) {
+	left, err := c.Left()
+	if err != nil || left == 0 {
+		return 0, err
+	}
+	if c.left == 0 {
+		err = c.begin()
+	}
+	for err == nil && c.skipped > 0 {
+		n := min(c.skipped, 4096)
+		err = c.take(n)
+		c.skipped -= n
+		c.left -= n
+	}
+	if err != nil {
+		return 0, c.failed(err)
+	}
+	return left, nil
+}
+
+func (c *Column) take(n int) (err error) {
 	v := &c.values
 	v.Nulls = nil
 	v.At = nil
@@ -184,19 +235,22 @@ func (c *Column) take(n int) error {
 	v.ASCII = c.ascii
 	some := n
 	if c.schema.Optional && !c.levels.same(n, 1) {
-		c.nulls = sized(c.nulls, n)
-		var err error
-		if some, err = c.levels.zeros(c.nulls); err != nil {
+		if some, err = c.levels.bitmap(Resize(c.memory, &c.scratch.present, n/8+8), n); err != nil {
 			return err
 		}
 		if some < n {
-			v.Nulls = c.nulls
+			v.Nulls = Resize(c.memory, &c.nulls, n)
+			zeros(v.Nulls, c.scratch.present)
 		}
 	}
 	if c.decode == nil {
 		return c.find(v, n, some)
 	}
-	c.flat.size(c.schema.Physical, n)
+	p, isPlain := c.decode.(*plain)
+	if unaligned && isPlain && c.schema.Physical != Fixed && c.width() > 0 && (c.inPlace || some < n) {
+		return c.view(p, n, some)
+	}
+	c.flat.resize(c.memory, c.schema.Physical, n)
 	if some > 0 {
 		if err := c.decode.decode(&c.flat, some); err != nil {
 			return err
@@ -209,10 +263,29 @@ func (c *Column) take(n int) error {
 	return nil
 }
 
+// view takes n rows of plain numbers, of which some have a value. It copies them only to make room for NULLs.
+func (c *Column) view(p *plain, n, some int) (err error) {
+	v := &c.values
+	if v.Slices, err = p.view(some, c.width()); err != nil || some == n {
+		return err
+	}
+	c.flat.resize(c.memory, c.schema.Physical, n)
+	kernel.Expand32(c.flat.Int32s, v.Int32s, c.scratch.present, 0)
+	kernel.Expand32(c.flat.Floats, v.Floats, c.scratch.present, 0)
+	kernel.Expand64(c.flat.Int64s, v.Int64s, c.scratch.present)
+	kernel.Expand64(c.flat.Doubles, v.Doubles, c.scratch.present)
+	v.Slices = c.flat
+	return nil
+}
+
 // find sets the places of n rows in the dictionary, of which some have a value.
 func (c *Column) find(v *Values, n, some int) error {
-	c.numbers = sized(c.numbers, n)
-	most, err := c.places.read(c.numbers[:some])
+	v.At = Resize(c.memory, &c.numbers, n)
+	codes := v.At
+	if some < n {
+		codes = Resize(c.memory, &c.scratch.codes, n)
+	}
+	most, err := c.places.read(codes[:some])
 	if err != nil {
 		return err
 	}
@@ -220,35 +293,46 @@ func (c *Column) find(v *Values, n, some int) error {
 		return fmt.Errorf("%w: value %d of a dictionary that has %d", ErrDamaged, most, c.entries)
 	}
 	if some < n {
-		spread(c.numbers, v.Nulls, some, uint32(c.entries))
+		kernel.Expand32(v.At, codes, c.scratch.present, uint32(c.entries))
 	}
 	if c.dictionary == nil { // no row has a value
 		c.dictionary = &Slices{}
 		c.dictionary.size(c.schema.Physical, 1)
 	}
-	v.At = c.numbers
 	v.Slices = *c.dictionary
 	v.Entries = c.dictionary
 	return nil
 }
 
+// offset is the place in the file of the next byte of the chunk.
+func (c *Column) offset() int64 { return c.at - int64(len(c.buf)) }
+
 // window returns the next n bytes of the chunk, fewer at its end.
 func (c *Column) window(n int) ([]byte, error) {
-	if len(c.buf) >= n || c.at == c.end {
-		return c.buf[:min(n, len(c.buf))], nil
+	if len(c.buf) < n && c.at < c.end {
+		ahead := readAhead
+		if c.memory != nil {
+			ahead = headerAhead
+		}
+		from := c.offset()
+		c.buf = Resize(c.memory, &c.free, int(min(int64(max(n, ahead)), c.end-from)))
+		c.at = from + int64(len(c.buf))
+		c.freeAt = from
+		if err := readAt(c.r, c.buf, from); err != nil {
+			return nil, err
+		}
 	}
-	want := int(min(int64(max(n, readAhead)), int64(len(c.buf))+c.end-c.at))
-	if cap(c.free) < want {
-		c.free = append(make([]byte, 0, want), c.buf...)
-	} else {
-		c.free = append(c.free[:0], c.buf...) // which may lie behind
-	}
-	have := len(c.free)
-	c.free = c.free[:want]
-	if err := readAt(c.r, c.free[have:], c.at); err != nil {
-		return nil, err
-	}
-	c.at += int64(want - have)
-	c.buf = c.free
 	return c.buf[:min(n, len(c.buf))], nil
+}
+
+// read fills b with the bytes of the file at an offset. It does not read those again that the window has.
+func (c *Column) read(b []byte, at int64) error {
+	n := 0
+	if within := at - c.freeAt; within >= 0 && within < int64(len(c.free)) {
+		n = copy(b, c.free[within:])
+	}
+	if n == len(b) {
+		return nil
+	}
+	return readAt(c.r, b[n:], at+int64(n))
 }

@@ -4,7 +4,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"runtime"
+	"slices"
 	"unsafe"
+
+	"golang.org/x/sys/cpu"
 )
 
 // decoder reads the values of a page.
@@ -92,34 +96,14 @@ func (p *plain) decode(v *Slices, n int) error {
 			v.Bools[i] = p.b[p.bit>>3]>>(p.bit&7)&1 == 1
 			p.bit++
 		}
-	case Int32, Float:
-		b, err := p.take(n, 4)
-		if err != nil {
-			return err
-		}
-		if p.schema.Physical == Float {
-			for i := range v.Floats[:n] {
-				v.Floats[i] = math.Float32frombits(binary.LittleEndian.Uint32(b[4*i:]))
-			}
-			return nil
-		}
-		for i := range v.Int32s[:n] {
-			v.Int32s[i] = int32(binary.LittleEndian.Uint32(b[4*i:]))
-		}
-	case Int64, Double:
-		b, err := p.take(n, 8)
-		if err != nil {
-			return err
-		}
-		if p.schema.Physical == Double {
-			for i := range v.Doubles[:n] {
-				v.Doubles[i] = math.Float64frombits(binary.LittleEndian.Uint64(b[8*i:]))
-			}
-			return nil
-		}
-		for i := range v.Int64s[:n] {
-			v.Int64s[i] = int64(binary.LittleEndian.Uint64(b[8*i:]))
-		}
+	case Int32:
+		return p.copy(cast[byte](v.Int32s[:n]), 4)
+	case Float:
+		return p.copy(cast[byte](v.Floats[:n]), 4)
+	case Int64:
+		return p.copy(cast[byte](v.Int64s[:n]), 8)
+	case Double:
+		return p.copy(cast[byte](v.Doubles[:n]), 8)
 	case Int96:
 		b, err := p.take(n, 12)
 		if err != nil {
@@ -142,21 +126,63 @@ func (p *plain) decode(v *Slices, n int) error {
 	return nil
 }
 
-func (p *plain) texts(dst []string) error {
-	b := p.b
-	for i := range dst {
-		if len(b) < 4 {
-			return errShort
+// copy fills the memory of numbers of width bytes.
+func (p *plain) copy(dst []byte, width int) error {
+	b, err := p.take(len(dst)/width, width)
+	copy(dst, b)
+	if cpu.IsBigEndian {
+		for number := range slices.Chunk(dst, width) {
+			slices.Reverse(number)
 		}
-		n := uint64(binary.LittleEndian.Uint32(b))
-		if n > uint64(len(b)-4) {
-			return fmt.Errorf("%w: a string of %d bytes where %d are left", ErrDamaged, n, len(b)-4)
-		}
-		dst[i] = text(b[4 : 4+n])
-		b = b[4+n:]
 	}
-	p.b = b
+	return err
+}
+
+// unaligned reports whether the processor can use numbers as a page has them: little-endian, and at any address.
+const unaligned = runtime.GOARCH == "amd64" || runtime.GOARCH == "arm64"
+
+// view returns the next n numbers of width bytes without copying them.
+func (p *plain) view(n, width int) (v Slices, _ error) {
+	b, err := p.take(n, width)
+	switch p.schema.Physical {
+	case Int32:
+		v.Int32s = cast[int32](b)
+	case Float:
+		v.Floats = cast[float32](b)
+	case Int64:
+		v.Int64s = cast[int64](b)
+	case Double:
+		v.Doubles = cast[float64](b)
+	}
+	return v, err
+}
+
+func (p *plain) texts(dst []string) error {
+	n, size := splitTexts(dst, p.b)
+	if n < len(dst) {
+		return errShort
+	}
+	p.b = p.b[size:]
 	return nil
+}
+
+// splitTexts fills dst with the strings in b, each of which follows its length, as far as they are complete. It returns
+// their number and the bytes that they take.
+func splitTexts(dst []string, b []byte) (n, size int) {
+	all := text(b)
+	for i := range dst {
+		start := size + 4
+		if start > len(b) {
+			return i, size
+		}
+		length := binary.LittleEndian.Uint32(b[size:start])
+		if uint64(length) > uint64(len(b)-start) {
+			return i, size
+		}
+		size = start + int(length)
+		dst[i] = all[start:size]
+	}
+	return len(dst), size
 }
 
 // julianEpoch is the first of January 1970 as Int96 counts days.
@@ -174,7 +200,7 @@ type truths struct {
 
 func (t *truths) decode(v *Slices, n int) error {
 	c := t.column
-	c.numbers = sized(c.numbers, n)
+	Resize(c.memory, &c.numbers, n)
 	if _, err := t.numbers.read(c.numbers); err != nil {
 		return err
 	}

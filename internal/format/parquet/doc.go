@@ -10,9 +10,10 @@
 // see [Footer.Nested] and [Footer.ReadJSON].
 //
 //	footer, err := parquet.ReadFooter(r, size)
-//	c := footer.Open(r, group, column)
+//	c, err := footer.Column(r, column)
+//	err = c.Open(group)
 //	for {
-//		n, err := c.Left()          // rows of the page in hand
+//		n, err := c.Left()          // the remaining rows of the page
 //		v, err := c.Take(min(n, 1024))
 //	}
 //
@@ -22,8 +23,9 @@
 //  2. What is read is what was written: a length, a count or an encoding that does not fit is an
 //     error that wraps [ErrDamaged]. What is sound and not known here wraps [ErrUnsupported].
 //  3. Nothing is allocated for a value of a flat column. Strings are borrowed: see [Values].
+//  4. A data page is read and decompressed only if one of its rows is taken.
 //
-// A [Column] and a [Writer] belong to one goroutine; a [Footer] does not change.
+// A [Column], a [Memory] and a [Writer] belong to one goroutine; a [Footer] does not change.
 package parquet
 
 import "errors"

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"unsafe"
 )
 
 // Physical is how values are stored.
@@ -91,6 +92,7 @@ type Footer struct {
 	Rows    int64
 
 	size     int64     // of the file
+	encoded  int       // the bytes of the footer, to which the statistics refer
 	elements []element // the whole schema
 	arrow    string    // the schema that Arrow wrote beside this one
 	writer   string
@@ -124,14 +126,21 @@ const (
 	magicSealed = "PARE"
 	// maxFooter bounds what is read of a file before anything of it is known.
 	maxFooter = 256 << 20
+	// firstRead is how much is read in the hope that it has the whole footer.
+	firstRead = 64 << 10
 )
+
+// Footprint is the approximate number of bytes that the footer takes in memory.
+func (f *Footer) Footprint() int {
+	return f.encoded + (len(f.Groups)+1)*len(f.elements)*int(unsafe.Sizeof(chunk{}))
+}
 
 // ReadFooter reads what stands at the end of a file.
 func ReadFooter(r io.ReaderAt, size int64) (*Footer, error) {
 	if size < 12 {
 		return nil, fmt.Errorf("%w: a Parquet file has at least 12 bytes, but this one has %d", ErrDamaged, size)
 	}
-	tail := make([]byte, min(size, 64<<10))
+	tail := make([]byte, min(size, firstRead))
 	if err := readAt(r, tail, size-int64(len(tail))); err != nil {
 		return nil, err
 	}
@@ -176,7 +185,7 @@ type element struct {
 
 func parseFooter(b []byte, size int64) (*Footer, error) {
 	r := &thriftReader{b: b}
-	f := &Footer{}
+	f := &Footer{encoded: max(len(b), firstRead)}
 	var tree []element
 	r.fields(thriftStruct, func(id int16, typ byte) {
 		switch id {
@@ -363,6 +372,7 @@ func parseGroup(r *thriftReader, typ byte) (g Group) {
 		switch id {
 		case 1:
 			n, elem := r.list(typ)
+			g.chunks = make([]chunk, 0, min(n, 1024))
 			for i := 0; i < n && r.err == nil; i++ {
 				g.chunks = append(g.chunks, parseChunk(r, elem))
 			}

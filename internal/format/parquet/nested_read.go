@@ -216,7 +216,7 @@ type leafReader struct {
 func (f *Footer) leafReader(r io.ReaderAt, leaf *Field, highest levels) *leafReader {
 	values := leaf.Schema
 	values.Optional = false // The reader takes only values that are present.
-	l := &leafReader{Column: Column{r: r, footer: f, schema: &values}, highest: highest}
+	l := &leafReader{Column: Column{r: r, footer: f, schema: &values, scratch: new(scratch)}, highest: highest}
 	l.nested = l
 	return l
 }
@@ -262,7 +262,7 @@ func (l *leafReader) findLevels(h *pageHeader, given [2][]byte, body []byte) (_ 
 // peek returns the levels of the next entry; more is false at the end of the row group.
 func (l *leafReader) peek() (next levels, more bool, err error) {
 	if l.entry == len(l.definitions) {
-		n, err := l.Left()
+		n, err := l.load()
 		if n == 0 || err != nil {
 			return levels{}, false, err
 		}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 
-	"github.com/weirflow/weir/internal/base/octets"
+	"github.com/weirflow/weir/internal/base/kernel"
 )
 
 // pageHeader is what stands before a page.
@@ -116,7 +116,7 @@ func parsePage(r *thriftReader, typ byte, kind int16, h *pageHeader) {
 	})
 }
 
-// peek finds the next page with rows, and reads the dictionary if it comes before.
+// peek finds the next page with rows.
 func (c *Column) peek() error {
 	for !c.ahead {
 		h, err := c.header()
@@ -126,19 +126,22 @@ func (c *Column) peek() error {
 		c.head = h
 		switch h.kind {
 		case dictionaryPage:
-			body, err := c.window(int(h.packed))
-			if err != nil {
-				return err
-			}
-			c.buf = c.buf[len(body):]
-			if err := c.readDictionary(&h, body); err != nil {
-				return err
+			c.bookHead = h
+			c.bookAt = c.offset()
+			c.pass()
+			if c.memory == nil { // The window is likely to have it now.
+				if err := c.readDictionary(); err != nil {
+					return err
+				}
 			}
 		case dataPage, dataPage2:
 			if int64(h.values) > c.rows {
 				return fmt.Errorf("%w: a page has %d rows, and %d are left", ErrDamaged, h.values, c.rows)
 			}
 			c.ahead = true
+			if h.values == 0 {
+				c.pass()
+			}
 		default: // an index, or what a later version has
 			c.pass()
 		}
@@ -164,23 +167,28 @@ func (c *Column) pass() {
 // begin takes the page that peek has found in hand.
 func (c *Column) begin() error {
 	h := c.head
-	body, err := c.window(int(h.packed))
+	at := c.offset()
+	c.pass()
+	if h.indexed() {
+		if err := c.readDictionary(); err != nil {
+			return err
+		}
+	}
+	apart := int64(0)
+	if h.kind == dataPage2 {
+		apart = int64(h.repetition) + int64(h.definition)
+		if h.repetition < 0 || h.definition < 0 || apart > int64(min(h.packed, h.unpacked)) {
+			return fmt.Errorf("%w: levels of %d bytes in a page of %d", ErrDamaged, apart, h.packed)
+		}
+	}
+	body := Resize(c.memory, &c.page, int(h.unpacked))
+	err := c.readPage(body, &h, at, int(apart))
 	if err != nil {
 		return err
 	}
-	c.buf = c.buf[len(body):]
-	c.ahead = false
 	var repetitions, levels []byte
 	if h.kind == dataPage2 {
-		n := int64(h.repetition) + int64(h.definition)
-		if h.repetition < 0 || h.definition < 0 || n > int64(len(body)) || n > int64(h.unpacked) {
-			return fmt.Errorf("%w: levels of %d bytes in a page of %d", ErrDamaged, n, len(body))
-		}
-		repetitions, levels, body = body[:h.repetition], body[h.repetition:n], body[n:]
-		h.unpacked -= int32(n)
-	}
-	if body, err = c.unpack(&h, body); err != nil {
-		return err
+		repetitions, levels, body = body[:h.repetition], body[h.repetition:apart], body[apart:]
 	}
 	if c.nested != nil {
 		body, err = c.nested.findLevels(&h, [2][]byte{repetitions, levels}, body)
@@ -191,7 +199,7 @@ func (c *Column) begin() error {
 		return err
 	}
 	// Lengths between plain texts are no letters, but look like some where no text has 128 bytes.
-	c.ascii = c.schema.Meaning == Text && !h.indexed() && h.encoding != encDeltaBytes && octets.ASCII(text(body))
+	c.ascii = !c.inPlace && c.schema.Meaning == Text && !h.indexed() && h.encoding != encDeltaBytes && kernel.ASCII(text(body))
 	if h.indexed() {
 		c.decode = nil
 		c.places = hybrid{}
@@ -205,24 +213,27 @@ func (c *Column) begin() error {
 		return err
 	}
 	c.left = int(h.values)
-	c.rows -= int64(h.values)
-	c.count++
 	return nil
 }
 
-func (c *Column) unpack(h *pageHeader, body []byte) ([]byte, error) {
+// readPage reads and decompresses the page at an offset of the file. Its first bytes, as many as apart, are not compressed.
+func (c *Column) readPage(dst []byte, h *pageHeader, at int64, apart int) error {
 	// A page without values may have no bytes where its codec would write some.
-	if h.bare || c.codec == Uncompressed || len(body) == 0 && h.unpacked == 0 {
-		if len(body) != int(h.unpacked) {
-			return nil, fmt.Errorf("%w: a page has %d bytes, expected %d", ErrDamaged, len(body), h.unpacked)
+	if h.bare || c.codec == Uncompressed || int(h.packed) == apart && len(dst) == apart {
+		if h.packed != h.unpacked {
+			return fmt.Errorf("%w: a page has %d bytes, expected %d", ErrDamaged, h.packed, h.unpacked)
 		}
-		return body, nil
+		return c.read(dst, at)
 	}
-	if c.page == nil || cap(c.page) < int(h.unpacked) { // the LZ4 library crashes on a nil destination
-		c.page = make([]byte, h.unpacked)
+	src := Resize(c.memory, &c.scratch.compressed, int(h.packed))
+	if err := c.read(src, at); err != nil {
+		return err
 	}
-	c.page = c.page[:h.unpacked]
-	return c.page, c.codec.unpack(c.page, body)
+	if dst == nil { // the LZ4 library crashes on a nil destination
+		dst = []byte{}
+	}
+	copy(dst, src[:apart])
+	return c.codec.unpack(dst[apart:], src[apart:])
 }
 
 // findLevels finds the levels of a page, and returns what is behind them.
@@ -266,25 +277,30 @@ func prefixed(b []byte) (part, rest []byte, err error) {
 	return b[4 : 4+n], b[4+n:], nil
 }
 
-func (c *Column) readDictionary(h *pageHeader, body []byte) error {
+// readDictionary reads the dictionary page that peek has passed, if there is one.
+func (c *Column) readDictionary() error {
+	if c.bookAt == 0 {
+		return nil
+	}
+	h := &c.bookHead
 	if h.encoding != encPlain && h.encoding != encPlainDictionary {
 		return fmt.Errorf("%w: a dictionary with the encoding %d", ErrUnsupported, h.encoding)
 	}
-	body, err := c.unpack(h, body)
-	if err != nil {
+	if h.values > h.unpacked+1 || c.schema.Physical == Bytes && h.values > h.unpacked/4 {
+		return fmt.Errorf("%w: a dictionary of %d values in %d bytes", ErrDamaged, h.values, h.unpacked)
+	}
+	buffer := &c.scratch.dictionary
+	if c.schema.Physical == Bytes || c.schema.Physical == Fixed { // Texts are parts of it.
+		buffer = &c.book
+	}
+	p := plain{b: Resize(c.memory, buffer, int(h.unpacked)), schema: c.schema}
+	if err := c.readPage(p.b, h, c.bookAt, 0); err != nil {
 		return err
 	}
-	if int64(h.values) > int64(len(body))+1 && c.schema.Physical != Bytes || int64(h.values)*4 > int64(len(body)) && c.schema.Physical == Bytes {
-		return fmt.Errorf("%w: a dictionary of %d values in %d bytes", ErrDamaged, h.values, len(body))
-	}
-	// Texts are parts of it for as long as the row group is read, when page has others.
-	if c.schema.Physical == Bytes || c.schema.Physical == Fixed {
-		c.book = append(c.book[:0], body...)
-		body = c.book
-	}
+	c.bookAt = 0
 	c.entries = int(h.values)
-	c.dictionary = &Slices{}
-	c.dictionary.size(c.schema.Physical, c.entries+1)
-	p := &plain{b: body, schema: c.schema}
+	c.bookValues.resize(c.memory, c.schema.Physical, c.entries+1)
+	c.bookValues.clearLast()
+	c.dictionary = new(c.bookValues)
 	return p.decode(c.dictionary, c.entries)
 }

@@ -4,6 +4,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/bits"
+	"unsafe"
+
+	"github.com/weirflow/weir/internal/base/kernel"
 )
 
 // hybrid reads numbers of some bits that are packed, or repeated: Encodings.md, "Run Length Encoding
@@ -29,7 +32,7 @@ func newHybrid(b []byte, width uint) (hybrid, error) {
 // run begins the next run.
 func (h *hybrid) run() error {
 	if h.packed {
-		h.at = (h.bit + 7) / 8
+		h.at = min((h.bit+7)/8, len(h.b))
 	}
 	v, n := binary.Uvarint(h.b[h.at:])
 	if n <= 0 {
@@ -70,6 +73,9 @@ func (h *hybrid) same(n int, v uint32) bool {
 func (h *hybrid) read(dst []uint32) (most uint32, err error) {
 	for len(dst) > 0 {
 		if h.left == 0 {
+			if !h.packed {
+				dst, most = h.shortRuns(dst, most)
+			}
 			if err := h.run(); err != nil {
 				return 0, err
 			}
@@ -77,9 +83,8 @@ func (h *hybrid) read(dst []uint32) (most uint32, err error) {
 		}
 		n := min(len(dst), h.left)
 		if h.packed {
-			unpackBits(dst[:n], h.b, h.bit, h.width)
+			most = max(most, kernel.Unpack(dst[:n], h.b, h.bit, h.width))
 			h.bit += n * int(h.width)
-			most = max(most, greatest(dst[:n]))
 		} else {
 			repeat(dst[:n], h.value)
 			most = max(most, h.value)
@@ -90,64 +95,90 @@ func (h *hybrid) read(dst []uint32) (most uint32, err error) {
 	return most, nil
 }
 
-// repeat sets all numbers to v. The compiler stores four at once.
-func repeat(dst []uint32, v uint32) {
-	for four := [4]uint32{v, v, v, v}; len(dst) >= 4; dst = dst[4:] {
-		*(*[4]uint32)(dst) = four
+// shortRuns decodes consecutive RLE runs of up to 16 numbers, and returns the rest of dst, which is not empty. It stores
+// 16 numbers for each run, because a branch on its length would be mispredicted.
+func (h *hybrid) shortRuns(dst []uint32, most uint32) ([]uint32, uint32) {
+	size := int(h.width+7) / 8
+	mask := uint64(1)<<(8*size) - 1
+	b := h.b[h.at:]
+	order := binary.NativeEndian
+	for len(dst) > 16 && len(b) >= 8 {
+		word := binary.LittleEndian.Uint64(b)
+		if word&1 != 0 || byte(word) > 16<<1 {
+			break
+		}
+		value := word >> 8 & mask
+		pair := value<<32 | value
+		to := (*[64]byte)(unsafe.Pointer(&dst[0]))
+		order.PutUint64(to[0:], pair)
+		order.PutUint64(to[8:], pair)
+		order.PutUint64(to[16:], pair)
+		order.PutUint64(to[24:], pair)
+		order.PutUint64(to[32:], pair)
+		order.PutUint64(to[40:], pair)
+		order.PutUint64(to[48:], pair)
+		order.PutUint64(to[56:], pair)
+		most = max(most, uint32(value))
+		dst = dst[byte(word)>>1:]
+		b = b[1+size:]
 	}
-	for i := range dst {
+	h.at = len(h.b) - len(b)
+	return dst, most
+}
+
+// repeat sets all numbers to v.
+func repeat(dst []uint32, v uint32) {
+	done := min(len(dst), 16)
+	for i := range dst[:done] {
 		dst[i] = v
 	}
+	for done < len(dst) {
+		done += copy(dst[done:], dst[:done])
+	}
 }
 
-// greatest is slices.Max in two chains, neither of which waits for the other.
-func greatest(s []uint32) uint32 {
-	var a, b uint32
-	for ; len(s) >= 4; s = s[4:] {
-		a, b = max(a, max(s[0], s[1])), max(b, max(s[2], s[3]))
-	}
-	for _, v := range s {
-		a = max(a, v)
-	}
-	return max(a, b)
-}
-
-// zeros tells which of the next numbers, of one bit each, are 0, and how many are not.
-func (h *hybrid) zeros(dst []bool) (ones int, err error) {
-	for len(dst) > 0 {
+// bitmap writes the next n numbers, of one bit each, to dst, which has n/8+8 bytes. It returns how many are 1.
+func (h *hybrid) bitmap(dst []byte, n int) (ones int, err error) {
+	pending, filled := uint64(0), uint(0) // the bits of the incomplete byte, and their number
+	for n > 0 {
 		if h.left == 0 {
 			if err := h.run(); err != nil {
 				return 0, err
 			}
 			continue
 		}
-		n := min(len(dst), h.left)
+		count := min(n, h.left, 56)
+		word := -uint64(h.value & 1)
 		if h.packed {
-			i := 0
-			for ; h.bit&7 == 0 && i+8 <= n && h.bit>>3 < len(h.b); i, h.bit = i+8, h.bit+8 {
-				*(*[8]bool)(dst[i:]) = zeroBits[h.b[h.bit>>3]]
-				ones += bits.OnesCount8(h.b[h.bit>>3])
+			if at := h.bit >> 3; at+8 <= len(h.b) {
+				word = binary.LittleEndian.Uint64(h.b[at:])
+			} else {
+				word = tail(h.b, at)
 			}
-			for ; i < n; i++ {
-				one := 0
-				if at := h.bit >> 3; at < len(h.b) {
-					one = int(h.b[at]>>(h.bit&7)) & 1
-				}
-				dst[i] = one == 0
-				ones += one
-				h.bit++
-			}
-		} else {
-			one := int(h.value & 1)
-			for i := range dst[:n] {
-				dst[i] = one == 0
-			}
-			ones += one * n
+			word >>= h.bit & 7
+			h.bit += count
 		}
-		h.left -= n
-		dst = dst[n:]
+		word &= 1<<(count&63) - 1
+		ones += bits.OnesCount64(word)
+		pending |= word << (filled & 7)
+		binary.LittleEndian.PutUint64(dst, pending)
+		filled += uint(count)
+		dst = dst[filled>>3:]
+		pending >>= filled & 56
+		filled &= 7
+		h.left -= count
+		n -= count
 	}
 	return ones, nil
+}
+
+// zeros sets dst[i] if bit i of a bitmap is 0.
+func zeros(dst []bool, bitmap []byte) {
+	whole := len(dst) / 8
+	for i, b := range bitmap[:whole] {
+		*(*[8]bool)(dst[8*i : 8*i+8]) = zeroBits[b]
+	}
+	copy(dst[8*whole:], zeroBits[bitmap[whole]][:])
 }
 
 // zeroBits has, for each byte, which of its bits are zero, beginning with the lowest.
@@ -159,30 +190,6 @@ var zeroBits = func() (all [256][8]bool) {
 	}
 	return all
 }()
-
-// unpackBits reads numbers of width bits from bit at of b on, the lowest bit first. What is behind
-// the end of b is 0.
-func unpackBits(dst []uint32, b []byte, at int, width uint) {
-	mask := uint64(1)<<width - 1
-	i := 0
-	if width <= 14 { // four of them are in 8 bytes, wherever in a byte they begin
-		for ; i+4 <= len(dst) && at/8+8 <= len(b); i += 4 {
-			x := binary.LittleEndian.Uint64(b[at/8:]) >> (at & 7)
-			d := dst[i : i+4 : i+4]
-			d[0], d[1], d[2], d[3] = uint32(x&mask), uint32(x>>width&mask), uint32(x>>(2*width)&mask), uint32(x>>(3*width)&mask)
-			at += 4 * int(width)
-		}
-	}
-	// A number of 32 bits that begins within a byte ends in the fifth.
-	for ; i < len(dst) && at/8+8 <= len(b); i++ {
-		dst[i] = uint32(binary.LittleEndian.Uint64(b[at/8:]) >> (at & 7) & mask)
-		at += int(width)
-	}
-	for ; i < len(dst); i++ {
-		dst[i] = uint32(tail(b, at/8) >> (at & 7) & mask)
-		at += int(width)
-	}
-}
 
 // tail is the 8 bytes from at on, 0 where b has ended.
 func tail(b []byte, at int) (v uint64) {

@@ -1,5 +1,7 @@
 package parquet
 
+import "github.com/weirflow/weir/internal/base/kernel"
+
 // Slices have values of a column. Only that of the physical type is set.
 type Slices struct {
 	Bools   []bool
@@ -11,7 +13,7 @@ type Slices struct {
 	Texts   []string // of Bytes and Fixed
 }
 
-// Values are some rows of a column. Texts are lent until the column is asked for Left.
+// Values are some rows of a column. They are lent until the next call of one of its methods.
 type Values struct {
 	// Nulls tells the rows without a value; it is nil where all have one.
 	Nulls []bool
@@ -36,9 +38,7 @@ func (v *Values) Only(rows []uint32, into *Values) {
 		at = append(at, rows...)
 	} else {
 		at = sized(at, len(rows))
-		for i, row := range rows {
-			at[i] = v.At[row]
-		}
+		kernel.Gather32(at, v.At, rows)
 	}
 	into.At = at
 	into.Nulls = nil
@@ -63,24 +63,39 @@ func (s *Slices) Len() int {
 }
 
 // size makes room for n values.
-func (s *Slices) size(p Physical, n int) {
+func (s *Slices) size(p Physical, n int) { s.resize(nil, p, n) }
+
+func (s *Slices) resize(m *Memory, p Physical, n int) {
 	switch p {
 	case Bool:
-		s.Bools = sized(s.Bools, n)
+		Resize(m, &s.Bools, n)
 	case Int32:
-		s.Int32s = sized(s.Int32s, n)
+		Resize(m, &s.Int32s, n)
 	case Int64:
-		s.Int64s = sized(s.Int64s, n)
+		Resize(m, &s.Int64s, n)
 	case Int96:
-		s.Moments = sized(s.Moments, n)
+		Resize(m, &s.Moments, n)
 	case Float:
-		s.Floats = sized(s.Floats, n)
+		Resize(m, &s.Floats, n)
 	case Double:
-		s.Doubles = sized(s.Doubles, n)
+		Resize(m, &s.Doubles, n)
 	case Bytes, Fixed:
-		s.Texts = sized(s.Texts, n)
+		ResizeTexts(m, &s.Texts, n)
 	}
 }
+
+// clearLast sets the last value to zero.
+func (s *Slices) clearLast() {
+	clearLast(s.Bools)
+	clearLast(s.Int32s)
+	clearLast(s.Int64s)
+	clearLast(s.Moments)
+	clearLast(s.Floats)
+	clearLast(s.Doubles)
+	clearLast(s.Texts)
+}
+
+func clearLast[T any](s []T) { clear(s[max(len(s)-1, 0):]) }
 
 func sized[T any](s []T, n int) []T {
 	if cap(s) < n {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/mempool"
@@ -205,22 +204,22 @@ func (g *groupSet) export(by radix, to blockSink) error {
 	for _, v := range g.values {
 		v.splitLike(g, blocks)
 	}
-	for i := range blocks {
-		if len(g.splitter.Section(i)) == 0 {
+	for i, block := range g.writeBlocks(blocks) {
+		if block == nil {
 			continue
 		}
 		partition := i
 		if few {
 			partition = by.of(hashes[i])
 		}
-		if err := to(partition, g.block(i)); err != nil {
+		if err := to(partition, rowenc.Lent(block)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// split makes sections of some key columns and the states.
+// split plans sections of some key columns and the states.
 func (g *groupSet) split(keys []*grouptable.Column, sections int) {
 	if g.stateColumns.All == nil {
 		g.stateColumns = grouptable.NewColumns(g.states.StateTypes())
@@ -233,7 +232,7 @@ func (g *groupSet) split(keys []*grouptable.Column, sections int) {
 		}
 		g.stateColumns.Append(g.states.States(g.ids), eval.FirstRows[:to-from])
 	}
-	g.splitter.Split(slices.Concat(keys, g.stateColumns.All), g.partitions, sections)
+	g.splitter.Plan(slices.Concat(keys, g.stateColumns.All), g.partitions, sections)
 }
 
 // splitLike puts each value of a nested set in the section with the same index as that of its group.
@@ -257,25 +256,28 @@ func (g *groupSet) splitLike(parent *groupSet, sections int) {
 	g.split(slices.Concat(g.owners.All, keys[1:]), sections)
 }
 
-// block joins the sections with one index.
-func (g *groupSet) block(i int) string {
-	size := 2*binary.MaxVarintLen32 + len(g.splitter.Section(i))
-	for _, v := range g.values {
-		size += binary.MaxVarintLen32 + len(v.splitter.Section(i))
+// writeBlocks returns n blocks with the sections that have been planned. A block without groups is nil.
+func (g *groupSet) writeBlocks(n int) [][]byte {
+	sets := append([]*groupSet{g}, g.values...)
+	blocks := make([][]byte, n)
+	for i := range blocks {
+		size := 0
+		for _, s := range sets {
+			size += s.splitter.Size(i)
+		}
+		if size > 0 {
+			blocks[i] = binary.AppendUvarint(make([]byte, 0, size+(1+len(sets))*binary.MaxVarintLen32), uint64(g.tag))
+		}
 	}
-	var b strings.Builder
-	var number [binary.MaxVarintLen64]byte
-	write := func(section []byte) {
-		b.Write(binary.AppendUvarint(number[:0], uint64(len(section))))
-		b.Write(section)
+	for _, s := range sets {
+		for i, block := range blocks {
+			if block != nil {
+				blocks[i] = binary.AppendUvarint(block, uint64(s.splitter.Size(i)))
+			}
+		}
+		s.splitter.Append(blocks)
 	}
-	b.Grow(size)
-	b.Write(binary.AppendUvarint(number[:0], uint64(g.tag)))
-	write(g.splitter.Section(i))
-	for _, v := range g.values {
-		write(v.splitter.Section(i))
-	}
-	return b.String()
+	return blocks
 }
 
 // blockHead returns the tag of a block, and the section of its groups.

@@ -3,6 +3,7 @@ package grouptable
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
 	"unsafe"
 
 	"github.com/weirflow/weir/sql/rowenc"
@@ -15,12 +16,12 @@ import (
 // All sections use the same widths. Their sizes are therefore known in advance, and each plane is read in sequence and
 // scattered to its final places, without sorting the rows.
 type Splitter struct {
-	data      []byte
-	positions []int32 // of each row in its section
-	used      []int32 // the partitions that have rows
+	columns []*Column
+	// These have an element for each row: its partition, and its position in that.
+	partitions, positions []int32
 	// These have an element for each partition.
-	counts       []int32
-	starts, ends []int
+	counts []int32
+	sizes  []int
 
 	packings []packing
 	header   []byte
@@ -35,8 +36,11 @@ type packing struct {
 // countBytes is the size of the row count with which a section starts.
 const countBytes = 4
 
-// Split replaces the sections by n new ones. Row i of the columns goes to section partitions[i].
-func (s *Splitter) Split(columns []*Column, partitions []int32, n int) {
+// Plan prepares n sections. Row i of the columns goes to section partitions[i]. The arguments must not change until the
+// sections have been appended.
+func (s *Splitter) Plan(columns []*Column, partitions []int32, n int) {
+	s.columns = columns
+	s.partitions = partitions
 	counts := resize(&s.counts, n)
 	clear(counts)
 	positions := resize(&s.positions, len(partitions))
@@ -44,23 +48,24 @@ func (s *Splitter) Split(columns []*Column, partitions []int32, n int) {
 		positions[i] = counts[p]
 		counts[p]++
 	}
-	s.allocate(columns, partitions)
-	for j, c := range columns {
-		for i := range c.planes {
-			s.scatter(c.planes[i].words, s.packings[j*planeCount+i], partitions)
-		}
+	rowBytes := s.describe(columns)
+	var length [binary.MaxVarintLen64]byte
+	fixedBytes := countBytes + binary.PutUvarint(length[:], uint64(len(s.header))) + len(s.header)
+	sizes := resize(&s.sizes, n)
+	for p, count := range counts {
+		sizes[p] = min(int(count), 1)*fixedBytes + int(count)*rowBytes
+	}
+	for _, c := range columns {
 		if c.store == table.InTexts {
-			for i, p := range partitions {
-				s.ends[p] += copy(s.data[s.ends[p]:], c.text(i))
+			for i, length := range c.Integers() {
+				sizes[partitions[i]] += int(length)
 			}
 		}
 	}
 }
 
-// Section returns the section of a partition, which is empty if that has no rows. It is valid until the next split.
-func (s *Splitter) Section(partition int) []byte {
-	return s.data[s.starts[partition]:s.ends[partition]]
-}
+// Size returns the length of a partition's section, which is 0 if that has no rows.
+func (s *Splitter) Size(partition int) int { return s.sizes[partition] }
 
 // Positions returns the index of each row in its section.
 func (s *Splitter) Positions() []int32 { return s.positions }
@@ -86,69 +91,58 @@ func (s *Splitter) describe(columns []*Column) (rowBytes int) {
 	return rowBytes
 }
 
-// allocate places the sections in data, and writes their headers.
-func (s *Splitter) allocate(columns []*Column, partitions []int32) {
-	rowBytes := s.describe(columns)
-	textBytes := resize(&s.ends, len(s.counts))
-	clear(textBytes)
-	for _, c := range columns {
+// Append appends the section of each partition to its block.
+func (s *Splitter) Append(blocks [][]byte) {
+	for p, count := range s.counts {
+		if count > 0 {
+			b := binary.LittleEndian.AppendUint32(slices.Grow(blocks[p], s.sizes[p]), uint32(count))
+			blocks[p] = rowenc.AppendText(b, rowenc.Lent(s.header))
+		}
+	}
+	for j, c := range s.columns {
+		for i := range c.planes {
+			s.scatter(blocks, c.planes[i].words, s.packings[j*planeCount+i])
+		}
 		if c.store == table.InTexts {
-			for i, length := range c.Integers() {
-				textBytes[partitions[i]] += int(length)
+			for i, p := range s.partitions {
+				b := &blocks[p]
+				*b = append(*b, c.text(i)...)
 			}
 		}
 	}
-	var length [binary.MaxVarintLen64]byte
-	headerLength := binary.AppendUvarint(length[:0], uint64(len(s.header)))
-	resize(&s.starts, len(s.counts))
-	s.used = s.used[:0]
-	size := 0
-	for p, count := range s.counts {
-		s.starts[p] = size
-		if count > 0 {
-			s.used = append(s.used, int32(p))
-			size += countBytes + len(headerLength) + len(s.header) + int(count)*rowBytes + textBytes[p]
-		}
-	}
-	resize(&s.data, size)
-	copy(s.ends, s.starts)
-	for _, p := range s.used {
-		b := binary.LittleEndian.AppendUint32(s.data[:s.starts[p]], uint32(s.counts[p]))
-		s.ends[p] = len(append(append(b, headerLength...), s.header...))
-	}
 }
 
-func (s *Splitter) scatter(words []int64, as packing, partitions []int32) {
-	if as.width == 0 {
-		return
-	}
-	data := s.data
-	ends := s.ends
+// spare returns the place of a value in the spare capacity of a block.
+func spare(block []byte, position int32, width int) []byte {
+	at := len(block) + width*int(position)
+	return block[at : at+width : at+width]
+}
+
+func (s *Splitter) scatter(blocks [][]byte, words []int64, as packing) {
 	positions := s.positions[:len(words)]
-	partitions = partitions[:len(words)]
+	partitions := s.partitions[:len(words)]
 	switch as.width {
+	case 0:
+		return
 	case 1:
 		for i, word := range words {
-			data[ends[partitions[i]]+int(positions[i])] = byte(word - as.least)
+			spare(blocks[partitions[i]], positions[i], 1)[0] = byte(word - as.least)
 		}
 	case 2:
 		for i, word := range words {
-			at := ends[partitions[i]] + 2*int(positions[i])
-			binary.LittleEndian.PutUint16(data[at:at+2:at+2], uint16(word-as.least))
+			binary.LittleEndian.PutUint16(spare(blocks[partitions[i]], positions[i], 2), uint16(word-as.least))
 		}
 	case 4:
 		for i, word := range words {
-			at := ends[partitions[i]] + 4*int(positions[i])
-			binary.LittleEndian.PutUint32(data[at:at+4:at+4], uint32(word-as.least))
+			binary.LittleEndian.PutUint32(spare(blocks[partitions[i]], positions[i], 4), uint32(word-as.least))
 		}
 	default:
 		for i, word := range words {
-			at := ends[partitions[i]] + 8*int(positions[i])
-			binary.LittleEndian.PutUint64(data[at:at+8:at+8], uint64(word-as.least))
+			binary.LittleEndian.PutUint64(spare(blocks[partitions[i]], positions[i], 8), uint64(word-as.least))
 		}
 	}
-	for _, p := range s.used {
-		ends[p] += as.width * int(s.counts[p])
+	for p, count := range s.counts {
+		blocks[p] = blocks[p][:len(blocks[p])+as.width*int(count)]
 	}
 }
 

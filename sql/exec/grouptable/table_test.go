@@ -138,11 +138,13 @@ func survivesSplit(groups *Table, types []table.Type, spellings []string) bool {
 		want[h%5] = append(want[h%5], spellings[id])
 	}
 	var s Splitter
-	s.Split(groups.Columns(), partitions, len(want))
+	s.Plan(groups.Columns(), partitions, len(want))
+	sections := make([][]byte, len(want))
+	s.Append(sections)
 	read := NewViews(types)
 	n := 0
 	for p := range want {
-		n += read.AppendSection(string(s.Section(p)))
+		n += read.AppendSection(string(sections[p][:s.Size(p)]))
 	}
 	return slices.Equal(encodeRows(types, read.Vectors(0, n), n), slices.Concat(want[:]...))
 }
@@ -175,11 +177,13 @@ func TestStoredFormat(t *testing.T) {
 		{Texts: []string{"{1.0}", "{}"}},
 	}, []int32{0, 1}, nil)
 	var s Splitter
-	s.Split(groups.Columns(), []int32{0, 0}, 1)
+	s.Plan(groups.Columns(), []int32{0, 0}, 1)
+	sections := make([][]byte, 1)
+	s.Append(sections)
 	const want = "[a010e51a623dcfed 7de517a6d9c47a48] 020000002a01010001020509040001000108ffffffffffffff070101000701ab" +
 		"0201000004070100010001000101040100000093017011010000000000000100000000000000400000000000000000040077" +
 		"6569720096000603000200010003007b312e307d7b7d"
-	if got := fmt.Sprintf("%x %x", groups.Hashes(), s.Section(0)); got != want {
+	if got := fmt.Sprintf("%x %x", groups.Hashes(), sections[0]); got != want {
 		t.Errorf("the hashes and the section are %s", got)
 	}
 }

@@ -2,6 +2,9 @@ package aggregate
 
 import (
 	"errors"
+	"fmt"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/weirflow/weir/internal/base/mempool"
@@ -129,5 +132,23 @@ func TestCountedValues(t *testing.T) {
 		j.Check(j.add(facts))
 		j.finish().Expect(t, aggregateByRow(t, n, []table.Chunk{facts}), call)
 		j.close()
+	}
+}
+
+// TestBlockFormat pins the records that checkpoints hold.
+func TestBlockFormat(t *testing.T) {
+	var got strings.Builder
+	for _, keys := range []string{"", " GROUP BY k"} {
+		query := "SELECT sum(n), array_agg(n), count(DISTINCT n), sum(DISTINCT n) FILTER (WHERE n > 5) FROM facts" + keys
+		for _, blocks := range []bool{true, false} {
+			j := startHashJob(t, aggregateOfFacts(t, query), blocks, defaultLimits, 1<<30)
+			j.addSequence(5, 7)
+			j.barrier()
+			fmt.Fprintf(&got, "%s, blocks=%v\n%x\n", query, blocks, j.inFlight)
+			j.close()
+		}
+	}
+	if want, err := os.ReadFile("testdata/blocks.txt"); err != nil || got.String() != string(want) {
+		t.Errorf("the records differ from testdata/blocks.txt (%v):\n%s", err, &got)
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // The plans of earlier releases exchange and log one record for each group. Their state is partitioned by the hash of that
-// record's key, and executors of those releases may take part in the job, so such a plan keeps this form. This file
+// record's key, and the job may return to its release, so such a plan keeps this form. This file
 // converts between records and sets. docs/format/sql-aggregation.md specifies the records.
 
 // countedValue is the row count of a partial whose Values the accumulator of a DISTINCT aggregate already has.

@@ -10,6 +10,7 @@ type arena struct {
 	// places has the page of each string in its upper half, and the offset in its lower half.
 	places []uint64
 	bytes  int64
+	sink   byte // keeps the loads of warm from being optimised away
 }
 
 // Pages double in size from minPage, maxPageDoublings times.
@@ -44,6 +45,23 @@ func (a *arena) turnPage(need int) {
 func (a *arena) text(i int, length int64) string {
 	place := a.places[i]
 	return vector.String(a.pages[place>>32][uint32(place):][:length])
+}
+
+// warm loads the first two cache lines of some strings of a large arena. Unlike those of comparisons, these cache misses
+// overlap.
+func (a *arena) warm(ids []int32) {
+	const cachedBytes, line = 512 << 10, 64
+	if a.bytes <= cachedBytes {
+		return
+	}
+	var sum byte
+	for _, id := range ids {
+		place := a.places[id]
+		page := a.pages[place>>32]
+		offset := int(uint32(place))
+		sum += page[min(offset, len(page)-1)] + page[min(offset+line, len(page)-1)]
+	}
+	a.sink = sum
 }
 
 // reset keeps the pages, except those of very long strings.

@@ -150,6 +150,9 @@ func (c *Column) matches(probe *Column, ids []int32) bool {
 			return false
 		}
 	}
+	if c.arena != nil {
+		c.arena.warm(ids)
+	}
 	for k, s := range probe.texts {
 		if s != c.arena.text(int(ids[k]), int64(len(s))) {
 			return false

@@ -69,6 +69,11 @@ var sqlJobs = []sqlJob{
 
 	{name: "bounded-aggregate", query: bounded(`SELECT concat(id % 7), concat(sum(id), ' ', count(DISTINCT id % 5), ' ', percentile_disc(0.5) WITHIN GROUP (ORDER BY id))
 		FROM slow GROUP BY id % 7`)},
+	{name: "bounded-distinct", query: bounded(`SELECT concat(k, ' ', i), concat(avg(id * 0.25), ' ', max(concat('s', id)), ' ',
+		sum(DISTINCT id % 9 * 1.50), ' ',
+		count(DISTINCT id % 9 * 1.50) FILTER (WHERE id < 8), ' ', array_agg(DISTINCT id % 4), ' ', string_agg(concat(id), ',' ORDER BY id))
+		FROM (SELECT id, nullif(id % 3, 1) * 0.50 AS k, id % 2 * INTERVAL '1' MONTH AS i FROM slow) s GROUP BY k, i
+		UNION ALL SELECT 'all', concat(count(*), ' ', sum(DISTINCT id % 2 * 1.50)) FROM slow`)},
 	{name: "bounded-join", query: bounded(`SELECT concat('0 ', a.id), concat(b.id) FROM slow a FULL JOIN slow b ON a.id = 250 - b.id`)},
 	{name: "bounded-rank", query: bounded(`SELECT concat('0 ', id), concat(n)
 		FROM (SELECT id, row_number() OVER (PARTITION BY id % 7 ORDER BY id) AS n FROM slow) s WHERE n <= 2`)},

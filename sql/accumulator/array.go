@@ -38,7 +38,7 @@ func newArray(f *eval.AggregateFunction, o *Options) array {
 	if f.UDF != nil {
 		return &partials{function: f}
 	}
-	if collects(f.AggregateCall) && o.Context != nil {
+	if Collects(f.AggregateCall) && o.Context != nil {
 		return newCollection(f.AggregateCall, o)
 	}
 	var a array
@@ -57,6 +57,8 @@ func newArray(f *eval.AggregateFunction, o *Options) array {
 		a = &covariances{}
 	case "any_value", "arg_min", "arg_max", "first_value", "last_value", "single":
 		a = newExtremeRows(f.AggregateCall)
+	default:
+		a = newPhase(f)
 	}
 	if a == nil {
 		return &partials{function: f, retracting: o.Retracting}
@@ -69,8 +71,8 @@ func ranks(a *logical.AggregateCall) bool {
 	return a.UDF == nil && (a.Name == "percentile_cont" || a.Name == "percentile_disc" || a.Name == "mode")
 }
 
-// collects reports whether an aggregate needs all values of a group.
-func collects(a *logical.AggregateCall) bool {
+// Collects reports whether an aggregate needs all values of a group.
+func Collects(a *logical.AggregateCall) bool {
 	return ranks(a) || a.UDF == nil && (a.Name == "string_agg" || a.Name == "array_agg" || a.Name == "jsonb_agg" || a.Name == "jsonb_object_agg")
 }
 

@@ -4,10 +4,12 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/internal/engine/extsort"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/sql/sortkey"
 	"github.com/weirflow/weir/table"
@@ -31,6 +33,8 @@ type collection struct {
 	counts  counts
 	// sizes has the bytes of each group's result, approximately.
 	sizes []int64
+	// maxResult limits them, because a result is one value and cannot spill.
+	maxResult int64
 
 	words   wordColumns
 	sorting bool // The values are entries.
@@ -63,7 +67,7 @@ const (
 func newCollection(a *logical.AggregateCall, o *Options) *collection {
 	c := &collection{call: a, options: o, order: orderOf(a), ranks: ranks(a), minSorterBytes: minRunBytes,
 		memory:       mempool.Reserve(o.Context, "the values of "+a.Name, ""),
-		resultMemory: mempool.Reserve(o.Context, "one result of "+a.Name, "group by more columns, or filter the rows first")}
+		resultMemory: mempool.Reserve(o.Context, "one result of "+a.Name, ""), maxResult: eval.MaxValueBytes()}
 	c.sorter.Dir = o.Dir
 	c.sorter.Reserve = c.reserveForSorter
 	if c.ranks {
@@ -163,11 +167,19 @@ func (c *collection) addEntries(args []*table.Vector, rows, ids []int32) error {
 			}
 			c.sizes[id] += int64(len(c.value))
 		}
+		if c.sizes[id] > c.maxResult && c.call.Name != "jsonb_object_agg" { // The keys of an object may repeat.
+			return c.resultTooLarge()
+		}
 		if err := c.sorter.Add(c.options.Context, c.key, c.value); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (c *collection) resultTooLarge() error {
+	return parse.Errorf(c.call.Place, c.call.Name, "would return a value of more than %d MB", c.maxResult>>20).
+		WithRemedy("", flow.RaiseMemory.Remedy().Suffix(", group by more columns, or filter the rows first"))
 }
 
 func (c *collection) load(p *eval.Partial, s *selection) error {

@@ -73,9 +73,7 @@ func (c *collection) finishEntries(from, n int) (err error) {
 			c.options.Spilled(c.sorter.Stats.Spilled)
 		}
 	}
-	if err := c.reserveText(from, n); err != nil {
-		return err
-	}
+	c.reserveText(from)
 	for i, count := range c.counts.rows[from : from+n] {
 		switch {
 		case count == 0:
@@ -93,25 +91,15 @@ func (c *collection) finishEntries(from, n int) (err error) {
 	return nil
 }
 
-// reserveText empties c.text, and makes room in it for a large result. That is one value, so it cannot spill.
-func (c *collection) reserveText(from, n int) error {
+// reserveText empties c.text, and makes room in it if a group has a large result.
+func (c *collection) reserveText(id int) {
 	c.text = c.text[:0]
-	size := c.sizes[from] - c.counts.rows[from] + int64(len("[]"))
-	if c.ranks || n > 1 || size <= max(batchBytes, int64(cap(c.text))) || c.call.Name == "jsonb_object_agg" {
-		return nil
+	size := c.sizes[id] - c.counts.rows[id] + int64(len("[]"))
+	if size > max(batchBytes, int64(cap(c.text))) && c.call.Name != "jsonb_object_agg" {
+		c.resultMemory.Set(size)
+		c.text = make([]byte, 0, size)
 	}
-	if c.call.Name == "string_agg" {
-		size = min(size, function.MaxString)
-	}
-	if err := c.resultMemory.Resize(resultCopies * size); err != nil {
-		return err
-	}
-	c.text = make([]byte, 0, size)
-	return nil
 }
-
-// resultCopies counts a lent result and the copy that its receiver makes.
-const resultCopies = 2
 
 // next returns the next entry, which is the kth of its group.
 func (c *collection) next(k int) (key, value []byte, err error) {
@@ -155,8 +143,8 @@ func (c *collection) concatenate(count, i int) error {
 	return nil
 }
 
-// memberBytes is the memory of a member of a JSON object beyond its key and value.
-const memberBytes = 80
+// memberBytes is what a member of a JSON object counts beyond its key and value.
+const memberBytes = 16
 
 // buildObject sets row i of the result to the JSON object of the next count entries, which may repeat their keys.
 func (c *collection) buildObject(count, i int) error {
@@ -172,16 +160,11 @@ func (c *collection) buildObject(count, i int) error {
 		object.Set(key, member)
 		size += int64(len(value) + memberBytes - lengths[key])
 		lengths[key] = len(value) + memberBytes
-		if size > batchBytes && k%eval.RowsPerChunk == 0 {
-			if err := c.resultMemory.Resize(resultCopies * size); err != nil {
-				return err
-			}
+		if size > c.maxResult {
+			return c.resultTooLarge()
 		}
 	}
 	c.results[0].Texts[i] = object.String()
-	if size > batchBytes {
-		c.resultMemory.Free()
-	}
 	return nil
 }
 

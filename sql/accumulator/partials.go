@@ -46,7 +46,7 @@ const sketchValueBytes = 40
 
 // measure updates the sizes and row counts of some groups.
 func (a *partials) measure(ids []int32) {
-	countsBytes := collects(a.function.AggregateCall)
+	countsBytes := Collects(a.function.AggregateCall)
 	for _, id := range ids {
 		p := &a.groups[id]
 		size := int64(len(p.Text) + sketchValueBytes*len(p.Values))

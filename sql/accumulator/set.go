@@ -19,8 +19,7 @@ type Options struct {
 	Dir     spillfile.Dir
 	// Spilled, if it is set, is told how many bytes have been written to Dir.
 	Spilled func(bytes int64)
-	// Retracting makes a set for [Set.Change] and [Set.AppendPartial] only. Its calls must be counts, sums and averages,
-	// or have DISTINCT.
+	// Retracting makes a set for [Set.Change] and [Set.AppendPartial] only. Its calls must be counts, sums and averages.
 	Retracting bool
 }
 
@@ -121,7 +120,7 @@ func (s *Set) makeArrays() {
 
 // Collects reports whether an accumulator grows with every row, so that pre-aggregation would gain nothing.
 func (s *Set) Collects() bool {
-	return slices.ContainsFunc(s.slots, func(at *slot) bool { return collects(at.function.AggregateCall) })
+	return slices.ContainsFunc(s.slots, func(at *slot) bool { return Collects(at.function.AggregateCall) })
 }
 
 // Len returns the number of groups.
@@ -331,7 +330,11 @@ func (s *Set) withoutEmpty(all *selection) *selection {
 
 // AppendPartial appends the accumulator of a call for a group, as [eval.Partial.Append] does.
 func (s *Set) AppendPartial(b []byte, call, id int) []byte {
-	p := s.calls[call].slot.array.(mergeable).export(id)
+	a := s.calls[call].slot.array
+	if c, ok := a.(*counts); ok {
+		return eval.AppendCount(b, c.rows[id])
+	}
+	p := a.(mergeable).export(id)
 	return p.Append(b)
 }
 

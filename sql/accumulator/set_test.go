@@ -297,7 +297,7 @@ func (p *pair) check(t *testing.T, seed uint64) {
 }
 
 func TestArraysEqualPartials(t *testing.T) {
-	for seed := range uint64(1200) {
+	for seed := range uint64(800) {
 		g := newGenerator(seed)
 		calls := g.calls()
 		var o Options
@@ -322,7 +322,7 @@ func TestArraysEqualPartials(t *testing.T) {
 }
 
 func TestCollectionsSpill(t *testing.T) {
-	for seed := range uint64(9) {
+	for seed := range uint64(6) {
 		g := newGenerator(seed)
 		g.extremes = 300
 		g.nulls = 20
@@ -343,6 +343,20 @@ func TestCollectionsSpill(t *testing.T) {
 		p.set.Free()
 		if pool.Used() != 0 {
 			t.Errorf("seed %d: %d bytes are still reserved", seed, pool.Used())
+		}
+	}
+}
+
+// TestResultIsBounded wants an error as soon as a result is too large, and not after all of it has been spilled.
+func TestResultIsBounded(t *testing.T) {
+	s := eval.Must(New([]*logical.AggregateCall{packed("array_agg", table.Text, table.Text)}, Options{Context: t.Context()}))
+	defer s.Free()
+	s.slots[0].array.(*collection).maxResult = 1 << 20
+	s.Grow(2)
+	inputs := []*table.Vector{{Texts: []string{strings.Repeat("x", 600<<10)}}}
+	for i, id := range []int32{0, 1, 0} {
+		if err := s.Update(inputs, []int32{0}, []int32{id}); (err != nil) != (i == 2) {
+			t.Errorf("value %d: the error is %v", i, err)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package eval
 
 import (
-	"cmp"
 	"encoding/binary"
 	"math"
 	"math/bits"
@@ -59,6 +58,9 @@ func (p *Partial) Append(b []byte) []byte {
 	return b
 }
 
+// AppendCount appends the encoding of a partial that has only a number of rows.
+func AppendCount(b []byte, rows int64) []byte { return binary.AppendVarint(b, rows<<fieldBits) }
+
 // Read decodes what Append has written, and returns the rest of s. Strings refer to s, and the memory of Values is
 // reused.
 func (p *Partial) Read(s string) string {
@@ -99,10 +101,7 @@ type AggregateFunction struct {
 	Own     *ownKernel
 	best    [2]table.Vector // scratch space for the values of two partials
 	one     Partial         // scratch space for Change
-	// someAt and someRows are scratch space for withoutNulls.
-	someAt   []*Partial
-	someRows []int32
-	scales   scaleCounts
+	scales  scaleCounts
 }
 
 func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
@@ -123,52 +122,10 @@ func AggregateOf(a *logical.AggregateCall) *AggregateFunction {
 	return g
 }
 
-// AddAll adds the selected rows to the partials of their groups.
+// AddAll adds some rows, none of which is NULL, to the partials of their groups.
 func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32) error {
-	if a.Arg == nil {
-		for _, p := range at {
-			p.Rows++
-		}
-		return nil
-	}
-	sum := a.Name == "sum" || a.Name == "avg"
 	if a.Own != nil && a.Own.addAll != nil {
 		return a.Own.addAll(at, v, rows)
-	}
-	at, rows = a.withoutNulls(at, v, rows)
-	switch {
-	case a.Name == "count":
-		for _, p := range at {
-			p.Rows++
-		}
-		return nil
-	case sum && a.Store == table.InFloats:
-		for i, p := range at {
-			p.Rows++
-			p.Float += v.Floats[rows[i]]
-		}
-		return nil
-	case a.Own == nil && !sum && a.Store == table.InIntegers: // min or max
-		for i, p := range at {
-			if x := v.Integers[rows[i]]; p.Rows == 0 || cmp.Compare(x, int64(p.Number.Low)) == a.want {
-				p.Number.Low = uint64(x)
-			}
-			p.Rows++
-		}
-		return nil
-	case sum && a.Store == table.InNumbers:
-		for i, p := range at {
-			if err := p.AddNumber(&v.Numbers[rows[i]]); err != nil {
-				return err
-			}
-		}
-		return nil
-	case sum && a.Store == table.InIntegers:
-		for i, p := range at {
-			p.Rows++
-			addInteger(&p.Number, v.Integers[rows[i]])
-		}
-		return nil
 	}
 	for i, p := range at {
 		if err := a.Add(p, v, int(rows[i])); err != nil {
@@ -176,80 +133,6 @@ func (a *AggregateFunction) AddAll(at []*Partial, v *table.Vector, rows []int32)
 		}
 	}
 	return nil
-}
-
-// AddToOne is AddAll for rows that all belong to one group, whose accumulator can stay in registers. It reports false,
-// and adds nothing, if the aggregate has no such loop.
-func (a *AggregateFunction) AddToOne(p *Partial, v *table.Vector, rows []int32) bool {
-	if a.Arg == nil {
-		p.Rows += int64(len(rows))
-		return true
-	}
-	sum := a.Name == "sum" || a.Name == "avg"
-	if a.Own != nil || a.Name != "count" && a.Store != table.InIntegers && (!sum || a.Store != table.InFloats) {
-		return false
-	}
-	a.someRows = Sized(a.someRows, len(rows))
-	switch rows = NonNull(v, rows, a.someRows); {
-	case a.Name == "count" || len(rows) == 0:
-	case a.Store == table.InFloats:
-		total := p.Float
-		for _, i := range rows {
-			total += v.Floats[i]
-		}
-		p.Float = total
-	case sum:
-		low := p.Number.Low
-		high := p.Number.High
-		values := v.Integers
-		for _, i := range rows {
-			var carry uint64
-			low, carry = bits.Add64(low, uint64(values[i]), 0)
-			high += values[i]>>63 + int64(carry)
-		}
-		p.Number.Low = low
-		p.Number.High = high
-	default:
-		least, greatest := v.Integers[rows[0]], v.Integers[rows[0]]
-		if p.Rows > 0 {
-			least, greatest = int64(p.Number.Low), int64(p.Number.Low)
-		}
-		for _, i := range rows {
-			least, greatest = min(least, v.Integers[i]), max(greatest, v.Integers[i])
-		}
-		p.Number.Low = uint64(greatest)
-		if a.want < 0 {
-			p.Number.Low = uint64(least)
-		}
-	}
-	p.Rows += int64(len(rows))
-	return true
-}
-
-// withoutNulls returns the rows that have a value, and their partials. The result is valid until the next call.
-func (a *AggregateFunction) withoutNulls(at []*Partial, v *table.Vector, rows []int32) ([]*Partial, []int32) {
-	if v.Nulls == nil {
-		return at, rows
-	}
-	a.someAt, a.someRows = Sized(a.someAt, len(at)), Sized(a.someRows, len(at))
-	n := 0
-	for i, p := range at {
-		a.someAt[n] = p
-		a.someRows[n] = rows[i]
-		n += function.Bit(!v.Nulls[rows[i]])
-	}
-	return a.someAt[:n], a.someRows[:n]
-}
-
-// AddNumber adds x to a sum. A sum below 2¹²⁰ can take any 64-bit number without exceeding 38 digits.
-func (p *Partial) AddNumber(x *table.Number) (err error) {
-	p.Rows++
-	if n := &p.Number; n.Scale == x.Scale && x.High == int64(x.Low)>>63 && uint64(n.High+1<<56) < 1<<57 {
-		addInteger(n, int64(x.Low))
-		return nil
-	}
-	p.Number, err = p.Number.AddRounded(*x)
-	return err
 }
 
 // addInteger adds x to the unscaled value of n. Even 2⁶³ additions cannot overflow it.

@@ -196,14 +196,15 @@ func extremeRow(a *logical.AggregateCall) *ownKernel {
 	}
 }
 
-// collect stores all rows of a group, and computes the result from them in order. A group may use a quarter of the
-// process's memory limit.
-func collect(a *logical.AggregateCall) *ownKernel {
-	most := int64(1 << 30)
+// collect stores all rows of a group in its partial, and computes the result from them in order.
+func collect(a *logical.AggregateCall) *ownKernel { return CollectUpTo(a, MaxValueBytes()) }
+
+// MaxValueBytes returns the size that one partial or one result may have: a quarter of the process's memory limit.
+func MaxValueBytes() int64 {
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
-		most = limit / 4
+		return limit / 4
 	}
-	return CollectUpTo(a, most)
+	return 1 << 30
 }
 
 // CollectUpTo is collect with a limit on the bytes of a group, which it counts in Number.Low.

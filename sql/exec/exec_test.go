@@ -62,7 +62,7 @@ func TestLoops(t *testing.T) {
 	}
 }
 
-// TestPartials wants the same of rows that were added one by one, all at once, and in parts that were merged.
+// TestPartials wants the same of rows that were added one by one and in parts that were merged.
 func TestPartials(t *testing.T) {
 	r := rand.New(rand.NewPCG(21, 7))
 	for range 3000 {
@@ -80,10 +80,8 @@ func TestPartials(t *testing.T) {
 		}
 		g, n := eval.AggregateOf(a), r.IntN(20)
 		v := optest.RandomVector(r, kind.Of(), n)
-		var together, single, left, right eval.Partial
-		at, rows := make([]*eval.Partial, n), eval.AllRows(n)
+		var single, left, right eval.Partial
 		for i := range n {
-			at[i] = &together
 			if v.Null(i) {
 				continue
 			}
@@ -98,18 +96,11 @@ func TestPartials(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := g.AddAll(at, &v, rows); err != nil {
-			t.Fatal(err)
-		}
 		if err := g.Merge(&left, &right); err != nil {
 			t.Fatal(err)
 		}
-		var one eval.Partial
-		if cut := r.IntN(n + 1); !g.AddToOne(&one, &v, rows[:cut]) || !g.AddToOne(&one, &v, rows[cut:]) {
-			one = together
-		}
 		var texts []string
-		for _, p := range []*eval.Partial{&together, &single, &left, &one} {
+		for _, p := range []*eval.Partial{&single, &left} {
 			var to table.Vector
 			if err := g.Finish(p, &to, to.Grow(a.DataType.Kind.Store())); err != nil {
 				t.Fatal(err)
@@ -126,8 +117,8 @@ func TestPartials(t *testing.T) {
 				texts = append(texts, to.Text(a.DataType, 0))
 			}
 		}
-		if texts[0] != texts[1] || texts[0] != texts[2] || texts[0] != texts[3] {
-			t.Fatalf("%s of %s %v is %s all at once, %s one by one, %s in parts, %s as one group", name, kind, v, texts[0], texts[1], texts[2], texts[3])
+		if texts[0] != texts[1] {
+			t.Fatalf("%s of %s %v is %s one by one, %s in parts", name, kind, v, texts[0], texts[1])
 		}
 	}
 }
@@ -191,10 +182,6 @@ func TestQuickNumbers(t *testing.T) {
 			wants[a.Compare(b)+1] = 1
 			if len(eval.CompareNumbers([]table.Number{a}, []table.Number{b}, wants, []int32{0}, []int32{0})) != 1 {
 				t.Errorf("%v and %v are compared wrongly", a, b)
-			}
-			p := eval.Partial{Number: a}
-			if want, err := a.Add(b); (p.AddNumber(&b) != nil) != (err != nil) || err == nil && p.Number != want {
-				t.Errorf("the sum of %v and %v is %v, and not %v", a, b, p.Number, want)
 			}
 		}
 	}

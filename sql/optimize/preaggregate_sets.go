@@ -2,7 +2,9 @@ package optimize
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/weirflow/weir/sql/accumulator"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/table"
 )
@@ -10,21 +12,33 @@ import (
 // minPreaggregatedSets is the number of grouping sets from which one more aggregation costs little even if it merges no rows.
 const minPreaggregatedSets = 3
 
+// The aggregates of a union of groups are computed from the groups' results, or from their accumulators.
+var (
+	mergedByResult = []string{"count", "min", "max", "bool_and", "bool_or", "bit_and", "bit_or", "bit_xor"}
+	mergedByState  = []string{"var_samp", "var_pop", "stddev_samp", "stddev_pop", "corr", "covar_samp", "covar_pop"}
+)
+
+// worthPreaggregating reports whether there are many sets, or several of which one has all keys anyway.
+func worthPreaggregating(n *logical.Expand) bool {
+	hasFinest := slices.ContainsFunc(n.Sets, func(set []int) bool { return len(set) >= len(n.Keys) })
+	return len(n.Keys) > 0 && (len(n.Sets) >= minPreaggregatedSets || len(n.Sets) > 1 && hasFinest)
+}
+
 // preaggregateSets groups the bounded input of grouping sets by all of their keys first, so that each set aggregates these
 // groups instead of all rows.
-func preaggregateSets(n logical.Node) logical.Node {
-	n = logical.MapInputs(n, preaggregateSets)
+func preaggregateSets(n logical.Node, o *Options) logical.Node {
+	n = logical.MapInputs(n, func(in logical.Node) logical.Node { return preaggregateSets(in, o) })
 	a, ok := n.(*logical.Aggregate)
 	if !ok {
 		return n
 	}
 	sets, ok := a.Input.(*logical.Expand)
-	if !ok || len(sets.Sets) < minPreaggregatedSets || len(sets.Keys) == 0 || len(a.Keys) != len(sets.Keys)+1 || logical.HasUnboundedInput(sets) {
+	if !ok || !worthPreaggregating(sets) || len(a.Keys) != len(sets.Keys)+1 || logical.HasUnboundedInput(sets) {
 		return n
 	}
 	finest := &logical.Aggregate{Place: a.Place, Input: sets.Input, Keys: sets.Keys}
 	for _, call := range a.Aggregates {
-		parts := partialAggregates(call, len(sets.Input.Columns()))
+		parts := partialAggregates(call, len(sets.Input.Columns()), o)
 		if parts == nil {
 			return n
 		}
@@ -39,6 +53,9 @@ func preaggregateSets(n logical.Node) logical.Node {
 		merge := &logical.AggregateCall{Place: part.Place, Name: part.Name, Arg: columns[len(sets.Keys)+i].Expr, DataType: part.DataType}
 		if part.Name == "count" {
 			merge.Name = "sum"
+		} else if name, ok := strings.CutSuffix(part.Name, accumulator.StateSuffix); ok {
+			merge.Name = name + accumulator.MergeSuffix
+			merge.DataType = table.Float64.Of()
 		}
 		final.Aggregates = append(final.Aggregates, merge)
 	}
@@ -63,7 +80,7 @@ func preaggregateSets(n logical.Node) logical.Node {
 
 // partialAggregates returns the aggregates of the first width columns from which a call can be computed for a union of groups,
 // or nil if there are none.
-func partialAggregates(call *logical.AggregateCall, width int) []*logical.AggregateCall {
+func partialAggregates(call *logical.AggregateCall, width int, o *Options) []*logical.AggregateCall {
 	part := *call
 	if call.Filter != nil { // The condition on a later column excludes the seed rows.
 		part.Filter = logical.And(slices.DeleteFunc(logical.Conjuncts(call.Filter), func(e logical.Expr) bool {
@@ -79,7 +96,11 @@ func partialAggregates(call *logical.AggregateCall, width int) []*logical.Aggreg
 		count := part
 		part.Name, count.Name, count.DataType = "sum", "count", table.Int64.Of()
 		return []*logical.AggregateCall{&part, &count}
-	case call.Name == "sum" && kind != table.Float32, slices.Contains([]string{"count", "min", "max", "bool_and", "bool_or"}, call.Name):
+	case call.Name == "sum" && kind != table.Float32, slices.Contains(mergedByResult, call.Name):
+		return []*logical.AggregateCall{&part}
+	case slices.Contains(mergedByState, call.Name) && !o.NoStateAggregates:
+		part.Name += accumulator.StateSuffix
+		part.DataType = table.Bytes.Of()
 		return []*logical.AggregateCall{&part}
 	}
 	return nil

@@ -16,6 +16,8 @@ type Options struct {
 	// Conservative skips the optional rules that version 1 lacked. The plan has today's semantics and, as far as
 	// possible, the operators of that version, so that an edited job of that version can keep their state.
 	Conservative bool
+	// NoStateAggregates avoids the aggregates that return or merge accumulators, which release 0.3.0 cannot run.
+	NoStateAggregates bool
 	// Revision0 selects revision 0 of the SQL semantics, in which the time zone applies to fewer expressions.
 	Revision0 bool
 	// Now is the value of now() in a bounded query. Default: the current time.
@@ -58,7 +60,7 @@ const (
 var rules = []rule{
 	{"time_zone", applyTimeZone, required},
 	{"time_functions", resolveTimeFunctions, required | version1},
-	{"preaggregate_sets", infallible(preaggregateSets), 0},
+	{"preaggregate_sets", func(n logical.Node, o *Options) (logical.Node, error) { return preaggregateSets(n, o), nil }, 0},
 	{"fold_constants", infallible(foldConstants), 0},
 	{"simplify_outer_joins", infallible(simplifyOuterJoins), 0},
 	{"push_predicates", infallible(pushPredicates), version1},

@@ -82,10 +82,11 @@ func TestNonEquiJoins(t *testing.T) {
 // TestPreaggregatedSets compares grouping sets with the same queries when the optional rules are off.
 func TestPreaggregatedSets(t *testing.T) {
 	sessions := sessionsWith(t, randomTables(rand.New(rand.NewPCG(37, 2)), 70))
-	for _, sets := range []string{"ROLLUP (k, s)", "CUBE (k, s)", "GROUPING SETS ((k), (s), (k))", "GROUPING SETS ((), (k, s), ())"} {
+	for _, sets := range []string{"ROLLUP (k, s)", "CUBE (k, s)", "GROUPING SETS ((k), (s), (k))", "GROUPING SETS ((), (k, s), ())", "ROLLUP ((k, s))"} {
 		for _, where := range []string{"true", "id < 0", "x IS NULL"} {
 			query := `SELECT k, s, grouping(k, s), count(*), count(x), sum(x), sum(y), round(sum(n), 2), sum(f), avg(x), round(avg(n), 9), avg(y::float8),
-				min(s), max(f + 0), bool_or(x > 3), count(*) FILTER (WHERE x > 0 AND y > 0), avg(10 / x) FILTER (WHERE x <> 0)
+				min(s), max(f + 0), bool_or(x > 3), count(*) FILTER (WHERE x > 0 AND y > 0), avg(10 / x) FILTER (WHERE x <> 0),
+				bit_xor(x), round(stddev(y + 1e6)::numeric, 5), round((var_pop(x) FILTER (WHERE y > 0))::numeric, 9), round(covar_samp(x, y)::numeric, 9)
 				FROM a WHERE ` + where + " GROUP BY " + sets
 			sameRows(t, sessions[0], query, sessions[2], query)
 		}

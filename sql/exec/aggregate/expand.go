@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/base"
@@ -12,7 +13,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// expand emits each row once for each grouping set.
+// expand emits each row once for each grouping set. It copies no values: the columns that it adds are keys or constants.
 //
 // The group of an empty set exists even without input, so the operator also emits one seed row for it, which no
 // aggregate counts. Keyed state makes one subtask do that exactly once, across restarts and rescaling.
@@ -21,15 +22,23 @@ type expand struct {
 	node   *logical.Expand
 	keys   []eval.Program
 	seeded *state.Cells[string, struct{}, bool]
+	// numbers has the number of each set, and isInput and isSeed have true and false.
+	numbers         []*vector.Dictionary
+	isInput, isSeed *vector.Dictionary
+	columns         []table.Vector
 }
 
 // seededKey is the key under which the state records that the seed rows have been emitted.
 const seededKey = "sent"
 
 func newExpand(n *logical.Expand) (*expand, error) {
-	e := &expand{node: n}
+	e := &expand{node: n, isInput: vector.NewDictionary(table.Vector{Bools: []bool{true}}, 1),
+		isSeed: vector.NewDictionary(table.Vector{Bools: []bool{false}}, 1)}
+	for set := range n.Sets {
+		e.numbers = append(e.numbers, vector.NewDictionary(table.Vector{Integers: []int64{int64(set)}}, 1))
+	}
 	for _, k := range n.Keys {
-		p, err := eval.Compile(k.Expr, true)
+		p, err := eval.CompileEncoded(k.Expr)
 		if err != nil {
 			return nil, err
 		}
@@ -51,6 +60,9 @@ func (e *expand) Open(ctx *operator.Context) (err error) {
 
 func (e *expand) Inlet(flow.Port) any { return e }
 
+// Borrows implements [base.Borrower].
+func (e *expand) Borrows() bool { return true }
+
 func (e *expand) Receive(b *flow.Batch[table.Chunk]) error {
 	for i := range b.Values {
 		c := &b.Values[i]
@@ -60,9 +72,7 @@ func (e *expand) Receive(b *flow.Batch[table.Chunk]) error {
 			return err
 		}
 		for set := range e.node.Sets {
-			out := *c
-			out.Columns = slices.Concat(c.Columns, e.addedColumns(keys, set, c.Rows, true))
-			if err := e.Send(out); err != nil {
+			if err := e.emit(*c, keys, set, e.isInput); err != nil {
 				return err
 			}
 		}
@@ -70,23 +80,19 @@ func (e *expand) Receive(b *flow.Batch[table.Chunk]) error {
 	return nil
 }
 
-// addedColumns returns the keys of a set, its number, and whether the rows are input rows rather than seed rows.
-func (e *expand) addedColumns(keys []*table.Vector, set, rows int, input bool) []table.Vector {
-	columns := make([]table.Vector, len(e.keys), len(e.keys)+2)
+// emit sends a chunk with the keys of a set, its number, and whether the rows are input rows rather than seed rows.
+func (e *expand) emit(c table.Chunk, keys []*table.Vector, set int, origin *vector.Dictionary) error {
+	e.columns = append(e.columns[:0], c.Columns...)
 	for i, k := range e.node.Keys {
 		if slices.Contains(e.node.Sets[set], i) {
-			columns[i] = *keys[i]
+			e.columns = append(e.columns, *keys[i])
 		} else {
-			columns[i] = eval.NullVector(k.Type(), rows)
+			e.columns = append(e.columns, vector.Null(k.Type().Kind.Store(), c.Rows))
 		}
 	}
-	numbers := table.NewVector(table.InIntegers, rows)
-	flags := table.NewVector(table.InBools, rows)
-	for i := range rows {
-		numbers.Integers[i] = int64(set)
-		flags.Bools[i] = input
-	}
-	return append(columns, numbers, flags)
+	e.columns = append(e.columns, vector.Constant(e.numbers[set], c.Rows), vector.Constant(origin, c.Rows))
+	c.Columns = e.columns
+	return e.Lend(c)
 }
 
 // ProcessingTime emits the seed rows when a streaming job starts.
@@ -123,8 +129,7 @@ func (e *expand) seed() error {
 		for _, c := range e.node.Input.Columns() {
 			out.Columns = append(out.Columns, eval.NullVector(c.Type, 1))
 		}
-		out.Columns = append(out.Columns, e.addedColumns(nil, set, 1, false)...)
-		if err := e.Send(out); err != nil {
+		if err := e.emit(out, nil, set, e.isSeed); err != nil {
 			return err
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/base"
-	"github.com/weirflow/weir/sql/exec/hashkey"
+	"github.com/weirflow/weir/sql/exec/grouptable"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/table"
@@ -23,7 +23,7 @@ type extremumFilter struct {
 	compare function.Comparator
 	better  int // the result of comparing a better value with the best one
 
-	index       *hashkey.Index
+	index       *grouptable.Table
 	best        table.Vector // by group
 	stringBytes int          // the bytes of all strings stored since the last reset
 	// seen and passed count rows since the last reset. If few were dropped, the next bypass rows are not examined.
@@ -44,7 +44,7 @@ func newExtremumFilter(n *logical.ExtremumFilter) (f *extremumFilter, err error)
 	if n.Size > 0 {
 		types = append(types, table.Int64.Of())
 	}
-	f.index = hashkey.NewIndex(types)
+	f.index = grouptable.New(types)
 	if f.keys, err = eval.CompileAll(n.Keys); err == nil {
 		f.value, err = eval.Compile(n.Value, false)
 	}
@@ -83,7 +83,7 @@ func (f *extremumFilter) filter(c *table.Chunk) error {
 		}
 	}
 	f.seen, f.passed = f.seen+len(rows), f.passed+len(c.Chosen)
-	if len(f.index.Keys()) >= maxGroups || f.stringBytes >= maxRetainedBytes {
+	if f.index.Len() >= maxGroups || f.stringBytes >= maxRetainedBytes {
 		if f.passed > f.seen/4*3 {
 			f.bypass = bypassRows
 		}
@@ -114,9 +114,9 @@ func (f *extremumFilter) observe(c *table.Chunk) (*table.Vector, error) {
 		eval.RoundDown(times.Integers, rows, f.node.Size, f.windows.Integers)
 		keys = append(keys, &f.windows)
 	}
-	known := len(f.index.Keys())
+	known := f.index.Len()
 	f.ids = f.index.Find(keys, rows, f.ids)
-	for range f.index.Keys()[known:] {
+	for range f.index.Len() - known {
 		at := f.best.Grow(f.store)
 		f.best.SetNull(at, at+1)
 	}

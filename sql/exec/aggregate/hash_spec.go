@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/sql/accumulator"
-	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/table"
 )
@@ -81,7 +80,7 @@ func hashSpecs(n *logical.Aggregate, blocks bool) (first, final *hashSpec, err e
 func newHashSpec(n *logical.Aggregate, form exchangeForm) (*hashSpec, error) {
 	s := &hashSpec{Aggregate: n, form: form, limits: defaultLimits}
 	for j, a := range n.Aggregates {
-		if own := eval.AggregateOf(a).Own; a.Distinct || own != nil && own.Collects && form != sendsRecords {
+		if a.Distinct || accumulator.Collects(a) && form != sendsRecords {
 			s.deferred = append(s.deferred, j)
 		} else {
 			s.merged = append(s.merged, j)

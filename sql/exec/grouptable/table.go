@@ -31,6 +31,8 @@ type Table struct {
 const (
 	// probeRows is the number of rows that are looked up together. Their scratch space fits in the first-level cache.
 	probeRows = 1024
+	// minDirectRows is the number of rows from which the direct index repays its preparation. Streams often have fewer.
+	minDirectRows = 16
 	// slotsPerGroup is the least ratio of slots to groups. In a fuller table, probes mispredict many more branches.
 	slotsPerGroup = 3
 	// cachedSlots is the number of slots up to which they are assumed to be in the CPU's cache.
@@ -102,7 +104,7 @@ func (t *Table) Find(keys []*table.Vector, rows, ids []int32) []int32 {
 	case len(keys) == 0:
 		clear(ids)
 		t.groups = 1
-	case !d.prepare(keys, rows):
+	case len(rows) < minDirectRows || !d.prepare(keys, rows):
 		t.findHashed(keys, rows, ids)
 	case !d.find(rows, ids):
 		t.findHashed(keys, d.missingRows, resize(&d.missingIDs, len(d.missingRows)))

@@ -248,7 +248,7 @@ func TestEncodedOperators(t *testing.T) {
 		"{l|m|f} {in|not in} ({1, 2, 5|0.05, 1.0, 0.001, 1e30|-9223372036854775808, 0|1, null|j, 1})", "s in ('a', {''|null|u})",
 		"case when {b|i > 0|6 / i > 1} then {m|1.5|null|6 / i} {|when j < 0 then 2.5} {|else n|else 0} end",
 		"upper(case when {s = 'a'|b and 6 / i > 1} then {s|'x'} {|else u|else 'y'} end) || s",
-		"{coalesce|nullif|greatest}({m, n|m, 0|i, 6 / j|s, 'a'|m, n, 1.50|v, v * 2|1, i})", "{b = (i > 0)|a < array[i]|v > v * f}",
+		"{coalesce|nullif|greatest|least}({m, n|m, 0|i, 6 / j|s, 'a'|m, n, 1.50|v, v * 2|1, i})", "{b = (i > 0)|a < array[i]|v > v * f}",
 		"{|not} ({b|i > 0|s is null} {and|or} {6 / i > 1|s::int > 0|j < 2}) {|or i = 0|and j > 0|is null}",
 		"m * (1 - n) * (1 + m) - i", "ts at time zone s",
 	} {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"strconv"
 
 	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/table"
@@ -72,31 +71,6 @@ func castKernel(from, to table.Type) Kernel {
 	}
 }
 
-// castOf returns the kernel of a call of cast. The most common casts from and to text do not allocate.
-func castOf(e *Call) Kernel {
-	from, to := e.Args[0].Type().Kind, e.DataType.Kind
-	general := castKernel(e.Args[0].Type(), e.DataType)
-	switch {
-	case isInteger(from) && to == table.Text:
-		return built(e, func(b []byte, a []*table.Vector, i int) []byte { return strconv.AppendInt(b, a[0].Integers[i], 10) })
-	case from == table.Date && to == table.Text:
-		var known dayCache[string]
-		return text(func(a []*table.Vector, i int) string {
-			return known.get(a[0].Integers[i], func(int64) string { return a[0].Text(table.Date.Of(), i) })
-		})
-	case from == table.Text && isInteger(to):
-		return func(a []*table.Vector, out *table.Vector, i int) error {
-			n, err := strconv.Atoi(a[0].Texts[i])
-			out.Integers[i] = int64(n)
-			if err != nil || !Fits(int64(n), to) {
-				return general(a, out, i)
-			}
-			return nil
-		}
-	}
-	return general
-}
-
 // castElements casts an array whose elements cannot be converted by way of their text, because they must be rounded.
 func castElements(from, to table.Type) Kernel {
 	cast := castKernel(from, to)
@@ -159,7 +133,7 @@ func toFloat(from table.Type, to table.Kind) Kernel {
 		case table.InFloats:
 			f = a[0].Floats[i]
 		case table.InNumbers:
-			f = a[0].Numbers[i].Float()
+			f = nearestFloat(a[0].Numbers[i])
 		}
 		if to == table.Float32 {
 			narrow := float64(float32(f))

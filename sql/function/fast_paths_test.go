@@ -1,6 +1,7 @@
 package function
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -31,6 +32,9 @@ func TestMagnitudes(t *testing.T) {
 	computed := map[string]int{}
 	for range rounds {
 		a, b := randomNumber(r), randomNumber(r)
+		if got, want := nearestFloat(a), a.Float(); got != want {
+			t.Fatalf("%s as a double is %v, want %v", a, got, want)
+		}
 		for op, general := range operators {
 			got, ok := exactly(op, a, b)
 			computed[string(op)] += Bit(ok)
@@ -136,7 +140,7 @@ func TestStringKernels(t *testing.T) {
 // TestCachedDates compares to_char with package time, in a zone whose days differ from those of UTC.
 func TestCachedDates(t *testing.T) {
 	r := rand.New(rand.NewPCG(63, 6))
-	for pattern, layout := range map[string]string{"YYYY-MM-DD Dy": "2006-01-02 Mon", "DD HH24:MI": "02 15:04"} {
+	for pattern, layout := range map[string]string{"YYYY-MM-DD Dy": "2006-01-02 Mon", "DD HH24:MI:SS FMMI MM": "02 15:04:05 4 01"} {
 		args := []*table.Vector{{Integers: []int64{0}}, {Texts: []string{pattern}}, {Texts: []string{"-05:00"}}}
 		write, err := Named("to_char").KernelFor(&Call{Args: []Argument{{DataType: table.Instant.Of()}, {Value: args[1]}}})
 		to := table.NewVector(table.InTexts, 1)
@@ -149,6 +153,49 @@ func TestCachedDates(t *testing.T) {
 		}
 		if err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+func TestTextCasts(t *testing.T) {
+	r := rand.New(rand.NewPCG(63, 7))
+	text := table.Text.Of()
+	for _, types := range [][2]table.Type{{table.Int64.Of(), text}, {table.Decimal.Of(), text}, {table.Timestamp.Of(), text},
+		{text, table.Int16.Of()}, {text, table.Int64.Of()}, {text, table.Decimal.Of()}, {text, {Kind: table.Decimal, Digits: 4, Scale: 1}}} {
+		from, to := types[0], types[1]
+		fast := castOf(&Call{Args: []Argument{{DataType: from}}, DataType: to, Strings: new(vector.Arena)})
+		for range 3000 {
+			v := &table.Vector{Integers: []int64{int64(r.Uint64()) >> r.IntN(64) * tens[r.IntN(8)]}, Numbers: []table.Number{randomNumber(r)},
+				Texts: []string{randomText(r, 5, "0", "5", "19", "999999999", ".", "-", " ")}}
+			result := func(cast Kernel) string {
+				out := table.NewVector(to.Kind.Store(), 1)
+				if err := cast([]*table.Vector{v}, &out, 0); err != nil {
+					return fmt.Sprint(err)
+				}
+				return out.Text(to, 0)
+			}
+			if got, want := result(fast), result(castKernel(from, to)); got != want {
+				t.Fatalf("%q as %s is %q, want %q", v.Text(from, 0), to, got, want)
+			}
+		}
+	}
+}
+
+// TestLike compares ILIKE and a constant pattern with a regular expression.
+func TestLike(t *testing.T) {
+	r := rand.New(rand.NewPCG(63, 8))
+	for range 3000 {
+		pattern := randomText(r, 6, "%", "%", "_", "a", "B", "é")
+		re := regexp.MustCompile("(?i)^" + strings.NewReplacer("%", ".*", "_", ".").Replace(pattern) + "$")
+		args := []*table.Vector{{Texts: []string{""}}, {Texts: []string{pattern}}}
+		matches, err := like(&Call{Name: "ilike", Args: []Argument{{}, {Value: args[1]}}})
+		to := table.NewVector(table.InBools, 1)
+		for range 10 {
+			s := randomText(r, 7, "a", "A", "b", "É")
+			args[0].Texts[0] = s
+			if err != nil || matches(args, &to, 0) != nil || to.Bools[0] != re.MatchString(s) {
+				t.Fatalf("%q ILIKE %q is %t (%v)", s, pattern, to.Bools[0], err)
+			}
 		}
 	}
 }

@@ -131,6 +131,13 @@ func MatchesLike(s string, parts [][]rune) bool {
 	}
 	for _, p := range parts[1 : len(parts)-1] {
 		for {
+			if len(p) > 0 && p[0] != anyOne && p[0] < utf8.RuneSelf {
+				at := strings.IndexByte(s, byte(p[0]))
+				if at < 0 {
+					return false
+				}
+				s = s[at:]
+			}
 			if n = matchPrefix(s, p); n >= 0 {
 				s = s[n:]
 				break

@@ -9,8 +9,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// Loop computes n rows of a strict function at once, and ignores NULLs. Each argument is flat, narrow or constant, and
-// at least one is not constant. The result is a vector of out, which may share the values of an argument.
+// Loop computes n rows at once. The caller sets the NULLs of a strict function. Each argument is flat, narrow or
+// constant, and at least one is not constant. The result is a vector of out, which may share the values of an argument.
 //
 // A loop returns nil if any row overflows or fails, or if it does not support the encodings. The caller then runs the
 // [Kernel], which defines the results and the errors.
@@ -27,6 +27,8 @@ func LoopOf(e *Call) Loop {
 		return arithmeticLoop('%', e)
 	case "negative", "abs", "round", "trunc", "floor", "ceil":
 		return unaryLoop(e)
+	case "greatest", "least":
+		return extremeLoop(e)
 	case "date_trunc":
 		return truncationLoop(unitOf(e))
 	case "extract", "date_part":
@@ -262,5 +264,31 @@ func signLoop(absolute bool, kind table.Kind) Loop {
 			}
 		}
 		return provided(ok && allFit(to.Integers, kind), to)
+	}
+}
+
+// extremeLoop returns the loop of greatest or least of two integers, or of two narrow decimals with one scale.
+func extremeLoop(e *Call) Loop {
+	decimal := e.DataType.Kind == table.Decimal
+	if len(e.Args) != 2 || !decimal && e.DataType.Kind.Store() != table.InIntegers {
+		return nil
+	}
+	invert := -int64(Bit(e.Name == "least")) // Inverting all bits reverses the order.
+	return func(args []*table.Vector, n int, out *vector.Buffer) *table.Vector {
+		if args[0].Nulls != nil || args[1].Nulls != nil || decimal && !AreNarrow(args[0], args[1]) {
+			return nil
+		}
+		a, scale := unitsOf(args[0], n)
+		b, otherScale := unitsOf(args[1], n)
+		if scale != otherScale {
+			return nil
+		}
+		to := out.Reset(table.InIntegers, n)
+		to.Form = vector.Form{Narrow: decimal, Scale: scale}
+		ma, mb := maskOf(len(a)), maskOf(len(b))
+		for i := range to.Integers {
+			to.Integers[i] = max(a[i&ma]^invert, b[i&mb]^invert) ^ invert
+		}
+		return to
 	}
 }

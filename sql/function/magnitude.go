@@ -122,3 +122,23 @@ func roundedUnits(name string, x table.Number, scale int32) (units int64, ok boo
 	}
 	return int64(m.number(x.High < 0, scale).Low), ok && m.high == 0 && m.low <= math.MaxInt64
 }
+
+// nearestFloat is like [table.Number.Float].
+func nearestFloat(x table.Number) float64 {
+	const maxScale = 27 // 5²⁷ fits in 64 bits.
+	m := magnitudeOf(x)
+	if m == (magnitude{}) || x.Scale < 0 || x.Scale > maxScale {
+		return x.Float()
+	}
+	half := x.Scale / 2
+	fives := uint64(tens[half]>>half) * uint64(tens[x.Scale-half]>>(x.Scale-half))
+	// A dividend of 127 bits and a divisor of 64 give a quotient of at least 63, whose last bit records any remainder.
+	exponent := bits.LeadingZeros64(fives) - int(x.Scale)
+	if m.high == 0 {
+		m = magnitude{m.low >> 1, m.low << 63}
+		exponent -= 63
+	}
+	shift := bits.LeadingZeros64(m.high) - 1
+	q, rest := bits.Div64(m.high<<shift|m.low>>(64-shift), m.low<<shift, fives<<bits.LeadingZeros64(fives))
+	return math.Copysign(math.Ldexp(float64(q|min(rest, 1)), exponent-shift), float64(x.High))
+}

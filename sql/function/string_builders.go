@@ -179,3 +179,36 @@ func splitPart(s, by string, n int64) string {
 	}
 	return ""
 }
+
+// pad implements lpad and rpad, which pad or truncate a string to a length.
+func pad(e *Call) Kernel {
+	left := e.Name == "lpad"
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		s := a[0].Texts[i]
+		n := max(a[1].Integers[i], 0)
+		fill := " "
+		if len(a) > 2 {
+			fill = a[2].Texts[i]
+		}
+		missing := n - int64(runeCount(s))
+		switch {
+		case missing <= 0 || fill == "":
+			to.Texts[i] = runeSlice(s, 0, n)
+			return nil
+		case n > MaxString/4:
+			return errTooLong
+		}
+		size := int64(runeCount(fill))
+		b := e.Strings.Alloc(len(s) + int(missing/size)*len(fill) + len(runeSlice(fill, 0, missing%size)))
+		value, padding := b[:len(s)], b[len(s):]
+		if left {
+			padding, value = b[:len(padding)], b[len(padding):]
+		}
+		copy(value, s)
+		for done := copy(padding, fill); done < len(padding); done *= 2 {
+			copy(padding[done:], padding[:done])
+		}
+		to.Texts[i] = vector.String(b)
+		return nil
+	}
+}

@@ -145,8 +145,8 @@ var stringFunctions = []Function{
 		Kernel: text(func(a []*table.Vector, i int) string { return strings.TrimLeft(a[0].Texts[i], trimCharacters(a, i)) })},
 	{Name: "rtrim", Signatures: "text ?text → text",
 		Kernel: text(func(a []*table.Vector, i int) string { return strings.TrimRight(a[0].Texts[i], trimCharacters(a, i)) })},
-	{Name: "lpad", Signatures: "text integer ?text → text", Expands: true, Kernel: pad(true)},
-	{Name: "rpad", Signatures: "text integer ?text → text", Expands: true, Kernel: pad(false)},
+	{Name: "lpad", Signatures: "text integer ?text → text", Expands: true, New: infallible(pad)},
+	{Name: "rpad", Signatures: "text integer ?text → text", Expands: true, New: infallible(pad)},
 	{Name: "ascii", Signatures: "text → integer", Kernel: count(func(a []*table.Vector, i int) int { return firstRune(a[0].Texts[i]) })},
 	{Name: "chr", Signatures: "integer → text", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		n := a[0].Integers[i]
@@ -304,31 +304,4 @@ func initcap(s string) string {
 		}
 		return unicode.ToLower(r)
 	}, s)
-}
-
-// pad returns the kernel of lpad or rpad, which pad or truncate a string to a length.
-func pad(left bool) Kernel {
-	return func(a []*table.Vector, to *table.Vector, i int) error {
-		s := a[0].Texts[i]
-		n := max(a[1].Integers[i], 0)
-		fill := " "
-		if len(a) > 2 {
-			fill = a[2].Texts[i]
-		}
-		missing := n - int64(runeCount(s))
-		switch {
-		case missing <= 0 || fill == "":
-			to.Texts[i] = runeSlice(s, 0, n)
-			return nil
-		case n > MaxString/4:
-			return errTooLong
-		}
-		size := int64(runeCount(fill))
-		more := runeSlice(strings.Repeat(fill, int(missing/size)+1), 0, missing)
-		to.Texts[i] = s + more
-		if left {
-			to.Texts[i] = more + s
-		}
-		return nil
-	}
 }

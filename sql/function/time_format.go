@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -100,12 +99,6 @@ func revisedTimeFormat(pattern string, of table.Kind) []formatElement {
 	return all
 }
 
-// datePatterns are the common patterns that depend only on the local date. The empty one stands for literal text.
-var datePatterns = []string{"", "YYYY", "YY", "IYYY", "Q", "MM", "MON", "MONTH", "WW", "IW", "DDD", "DD", "D", "ID", "DY", "DAY"}
-
-// maxCachedPattern is the length of the longest format whose results are cached.
-const maxCachedPattern = 40
-
 // toChar implements to_char.
 func toChar(e *Call) (Kernel, error) {
 	pattern := e.Args[1].Value.Texts[0]
@@ -134,17 +127,7 @@ func toChar(e *Call) (Kernel, error) {
 	if e.Revised {
 		forms = revisedTimeFormat(pattern, e.Args[0].Type().Kind)
 	}
-	var b []byte
-	write := func(t time.Time) []byte {
-		b = b[:0]
-		for i := range forms {
-			b = append(b, forms[i].write(t)...)
-		}
-		return b
-	}
-	var dates dayCache[string]
-	onlyDate := len(pattern) <= maxCachedPattern &&
-		!slices.ContainsFunc(forms, func(f formatElement) bool { return !slices.Contains(datePatterns, f.word) })
+	writer := newTimeWriter(forms)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		t := time.UnixMicro(a[0].Integers[i]).UTC()
 		if len(a) > 2 { // The optimizer has added the session's time zone.
@@ -154,12 +137,7 @@ func toChar(e *Call) (Kernel, error) {
 			}
 			t = t.In(l)
 		}
-		if onlyDate {
-			_, offset := t.Zone()
-			to.Texts[i] = dates.get(FloorDiv(t.Unix()+int64(offset), day/second), func(int64) string { return string(write(t)) })
-		} else {
-			to.Texts[i] = e.Strings.Clone(vector.String(write(t)))
-		}
+		to.Texts[i] = writer.write(t, e.Strings)
 		return nil
 	}, nil
 }
@@ -167,11 +145,7 @@ func toChar(e *Call) (Kernel, error) {
 // number formats n with leading zeros.
 func (f *formatElement) number(n int64, width int) string {
 	s := strconv.FormatInt(n, 10)
-	switch {
-	case f.fillMode || len(s) >= width:
-	case width == 2:
-		s = "00010203040506070809"[2*n:][:2]
-	default:
+	if !f.fillMode && len(s) < width {
 		s = fmt.Sprintf("%0*d", width, n)
 	}
 	if !f.ordinal {

@@ -128,7 +128,7 @@ func (e *evaluator) test(variable int) (_ bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if e.values.Columns[i].Texts != nil { // A function may cache its argument, such as a regular expression.
+		if e.values.Columns[i].Texts != nil { // A user's function may retain its argument.
 			contents = e.out.Retain(contents)
 		}
 		if err := e.registers[i].read(contents, &e.values.Columns[i]); err != nil {

@@ -52,7 +52,7 @@ func (b *build) scan(n *logical.Scan) ([]graph.Edge, error) {
 	if t != nil && bad.MaxFuture > 0 && b.Op.Unbounded {
 		src = checkEventTimes(src, n.Columns(), t.at, bad.MaxFuture)
 	}
-	rows := b.source(src, t, bad.Policy, b.Op.Await)
+	rows := b.source(b.prunedByStages(n, src), t, bad.Policy, b.Op.Await)
 	if bad.Table != "" {
 		err = b.deadLetters(n, b.Producer(rows[0]), &bad)
 	}

@@ -17,6 +17,8 @@ type Column struct {
 	rows   int
 	scale  int32 // of narrow decimals
 	scaled bool  // a decimal that is not NULL has decided the scale
+	// least and greatest are the bounds of the integers.
+	least, greatest int64
 
 	nulls array[bool] // empty until a row is NULL
 	// Only one of the following has values.
@@ -34,6 +36,9 @@ func NewColumn(t table.Type) Column { return Column{store: t.Kind.Store()} }
 
 // Len returns the number of rows.
 func (c *Column) Len() int { return c.rows }
+
+// Bounds returns the least and the greatest value of a column of integers that has rows and no NULLs.
+func (c *Column) Bounds() (least, greatest int64) { return c.least, c.greatest }
 
 // Bytes returns the size of the column's memory.
 func (c *Column) Bytes() int64 {
@@ -103,8 +108,15 @@ func (c *Column) appendValues(in *input) {
 }
 
 func (c *Column) appendIntegers(values []int64) {
+	least, greatest := kernel.MinMax(values)
+	if c.rows > 0 {
+		least = min(least, c.least)
+		greatest = max(greatest, c.greatest)
+	}
+	c.least = least
+	c.greatest = greatest
 	if c.long.pages == nil {
-		if least, greatest := kernel.MinMax(values); least >= math.MinInt32 && greatest <= math.MaxInt32 {
+		if least >= math.MinInt32 && greatest <= math.MaxInt32 {
 			appendConverted(&c.short, values)
 			return
 		}

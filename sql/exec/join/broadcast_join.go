@@ -3,11 +3,9 @@ package join
 import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/base"
-	"github.com/weirflow/weir/sql/exec/recordstore"
+	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/sql/logical"
-	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
 )
 
@@ -18,46 +16,55 @@ type broadcastJoin struct {
 	checkpoints bool
 	reader      stageReader
 	probe       *hashProbe
-	keys        []eval.Program
+	keyer       *block.Keyer
 	key         []*table.Vector
-	encoder     base.RecordEncoder
 	build       *buildResult // nil until it is needed
-	postponed   rowStore
+	// While the table is spilled, the input goes to the log if there is one, and otherwise straight to the partitions.
+	log        rowLog
+	partitions *partitioner
 }
 
 // newBroadcastJoin returns a join whose output has values only in the used columns.
 func newBroadcastJoin(n *logical.Join, used []int, checkpoints bool) (*broadcastJoin, error) {
-	keys, err := eval.CompileAll(n.LeftKeys)
+	keyer, err := block.NewKeyer(n.Left.Columns(), n.LeftKeys)
 	if err != nil {
 		return nil, err
 	}
+	keyer.Layout = keyer.Only(inputColumns(n, used, 0))
 	p, err := newHashProbe(n, used)
-	return &broadcastJoin{checkpoints: checkpoints, probe: p, keys: keys, key: make([]*table.Vector, len(keys)),
-		encoder: base.NewRecordEncoder(p.types[0], logical.ExprTypes(n.LeftKeys), nullKeyMark(n.Kind, 0))}, err
+	return &broadcastJoin{checkpoints: checkpoints, probe: p, keyer: keyer}, err
 }
 
 func (j *broadcastJoin) read(stages []*buildStage) { j.reader.read(stages) }
 
-func (j *broadcastJoin) Open(ctx *operator.Context) error {
+func (j *broadcastJoin) Open(ctx *operator.Context) (err error) {
 	if err := j.Operator.Open(ctx); err != nil {
 		return err
 	}
 	j.reader.open(nil)
 	j.probe.ctx = ctx.Task.Context()
-	j.probe.emit = j.Send
-	return j.postponed.open(ctx, j.checkpoints, "the hash join")
+	j.probe.emit = j.Lend
+	j.log, err = openRowLog(ctx, j.checkpoints, j.probe.types[0])
+	return err
 }
 
 func (j *broadcastJoin) Inlet(flow.Port) any { return j }
 
+// Borrows implements [base.Borrower].
+func (*broadcastJoin) Borrows() bool { return true }
+
 func (j *broadcastJoin) Receive(b *flow.Batch[table.Chunk]) error {
-	for i := range b.Values {
-		j.Count(&b.Values[i])
-		if err := j.join(&b.Values[i]); err != nil {
-			return err
+	err := j.await()
+	for i := 0; i < len(b.Values) && err == nil; i++ {
+		c := &b.Values[i]
+		j.Count(c)
+		if j.partitions != nil && j.log.enabled() {
+			j.log.add(c)
+		} else {
+			err = j.join(c)
 		}
 	}
-	return nil
+	return err
 }
 
 func (j *broadcastJoin) await() error {
@@ -67,29 +74,29 @@ func (j *broadcastJoin) await() error {
 	if err := j.reader.wait(j.Task.Context()); err != nil {
 		return err
 	}
-	if j.build = j.reader.stages[0].result(); j.build.table != nil {
+	j.build = j.reader.stages[0].result()
+	if j.build.table != nil {
 		j.probe.begin(j.build.table)
+	} else {
+		j.partitions = newPartitioner(spillDir(j.Context), j.keyer.Layout, 0)
 	}
 	return nil
 }
 
-func (j *broadcastJoin) join(c *table.Chunk) (err error) {
-	if err := j.await(); err != nil {
+func (j *broadcastJoin) join(c *table.Chunk) error {
+	c, err := j.keyer.Extend(c)
+	if err != nil {
 		return err
 	}
-	for i, p := range j.keys {
-		if j.key[i], err = p(c, c.Chosen); err != nil {
-			return err
-		}
+	if j.partitions != nil {
+		return j.partitions.add(c)
 	}
-	if j.build.table == nil {
-		return j.postponed.add(0, j.encoder.Encode(c, j.key), nil)
-	}
+	j.key = j.keyer.KeyOf(c, j.key)
 	return j.probe.probe(c, j.key)
 }
 
 func (j *broadcastJoin) Barrier(flow.Barrier) ([]byte, error) {
-	j.postponed.log.Flush()
+	j.log.Flush()
 	return nil, nil
 }
 
@@ -104,7 +111,7 @@ func (j *broadcastJoin) EndInput(flow.Port) error {
 	}
 	j.build = nil
 	j.probe.release()
-	j.postponed.reset()
+	j.partitions.release()
 	j.reader.finish()
 	return j.Task.Advance(j, flow.MaxTime)
 }
@@ -113,24 +120,18 @@ func (j *broadcastJoin) joinPostponed() error {
 	if err := j.await(); err != nil {
 		return err
 	}
-	if j.build.table != nil { // The table may have been spilled before a restore.
-		rows := rowenc.NewBuilder(j.probe.types[0])
-		return j.postponed.drain(j.Task, func(records []rowenc.Encoded) error {
-			c := rowenc.DecodeRows(rows, records)
-			return j.join(&c)
-		})
+	defer j.log.Clear()
+	// The log may have rows even if the table is in memory, because it may have been spilled before a restore.
+	if err := j.log.replay(j.join); err != nil || j.partitions == nil {
+		return err
 	}
-	for group := range j.postponed.log.KeyGroups() {
-		if err := j.postponed.load(group); err != nil {
-			return err
-		}
-	}
-	return newGraceJoin(j.Context, j.probe).joinAll([2]*recordstore.Partitions{j.postponed.ports[0], j.build.spilled})
+	grace := newGraceJoin(j.probe, [2]block.Layout{j.keyer.Layout, j.build.spilled.layout}, spillDir(j.Context))
+	return grace.joinPartitions(j.partitions, j.build.spilled)
 }
 
 func (j *broadcastJoin) Close() error {
 	j.probe.release()
-	j.postponed.reset()
+	j.partitions.release()
 	j.reader.close()
 	return nil
 }

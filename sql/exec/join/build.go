@@ -30,7 +30,16 @@ func Build(b *opgraph.Builder, stages Stages, n *logical.Join) ([]graph.Edge, er
 
 func buildHashJoin(b *opgraph.Builder, n *logical.Join) ([]graph.Edge, error) {
 	checkpoints, states := b.Checkpoints, b.BatchStates(hashJoinStates...)
-	return buildPartitioned(b, n, states, func() operator.Operator { return eval.Must(newHashJoin(n, checkpoints)) })
+	used := columnsUsed(b, b.Op)
+	return buildPartitioned(b, n, states, func() operator.Operator { return eval.Must(newHashJoin(n, used, checkpoints)) })
+}
+
+// exchange adds the hash exchange of one side.
+func exchange(b *opgraph.Builder, n *logical.Join, side int) ([]graph.Edge, error) {
+	if b.Op.Kind == physical.HashJoin {
+		return b.BlockExchange(side, nullKeyMark(n.Kind, side), inputColumns(n, columnsUsed(b, b.Op), side))
+	}
+	return b.Exchange(side, nullKeyMark(n.Kind, side))
 }
 
 // buildPartitioned adds a join whose inputs are both partitioned by their keys.
@@ -38,7 +47,7 @@ func buildPartitioned(b *opgraph.Builder, n *logical.Join, states []graph.State,
 	o := &graph.Operator{Kind: "join", Attrs: []graph.Attr{{Key: "kind", Value: n.Kind.String()}}, States: states,
 		Impl: &operator.Impl{New: instance}}
 	for side, name := range [2]string{"left", "right"} {
-		in, err := b.Exchange(side, nullKeyMark(n.Kind, side))
+		in, err := exchange(b, n, side)
 		if err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/weirflow/weir/sql/exec/recordstore"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/physical"
+	"github.com/weirflow/weir/sql/rowenc"
 )
 
 const buildMessageType = "exec.BuildMessage"
@@ -18,7 +19,7 @@ func BuildStage(b *opgraph.Builder, stages Stages, n *logical.HashBuild) error {
 	checkpoints := b.Checkpoints
 	stages[n.Number] = stage
 	sender, err := opgraph.Chained(b, "broadcast", "", b.Input(0),
-		func() (*buildSender, error) { return newBuildSender(n, checkpoints), nil })
+		func() (*buildSender, error) { return newBuildSender(stage, checkpoints), nil })
 	if err != nil {
 		return err
 	}
@@ -74,6 +75,16 @@ func BuildBuffer(b *opgraph.Builder, stages Stages) ([]graph.Edge, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !checkpoints {
+		sender, err := opgraph.Chained(b, "pack", "Exchange", b.Input(0),
+			func() (*bufferSender, error) { return &bufferSender{framer: newFramer(types)}, nil })
+		if err != nil {
+			return nil, err
+		}
+		sender.Outputs = []graph.Output{{Type: opgraph.RecordType, Impl: operator.EdgeOf[rowenc.Encoded]()}}
+		o.Inputs[0].Type = opgraph.RecordType
+		o.Inputs[0].Edges = b.Add(sender, nil)
+	}
 	o.NoChain = true
 	o.States = b.BatchStates(recordstore.InputLogState)
 	return b.Stateful(o, opgraph.ChunkEdge), nil
@@ -88,6 +99,8 @@ func buildBroadcastJoin(b *opgraph.Builder, stages Stages, n *logical.Join) ([]g
 	if err != nil {
 		return nil, err
 	}
+	stage := stages[b.Op.Inputs[1].From.Stage()]
+	stage.joined = logical.UnionOf(stage.joined, inputColumns(n, used, 1))
 	o.States = b.BatchStates(recordstore.InputLogState)
 	return b.Stateful(o, opgraph.ChunkEdge), nil
 }
@@ -95,6 +108,9 @@ func buildBroadcastJoin(b *opgraph.Builder, stages Stages, n *logical.Join) ([]g
 // columnsUsed returns the columns of an operator that its consumers may read.
 func columnsUsed(b *opgraph.Builder, of *physical.Operator) (used []int) {
 	for _, o := range b.Consumers(of) {
+		if b.FailingRows != nil || o.Kind != physical.Project && o.Kind != physical.Filter { // These may store whole rows.
+			return logical.AllColumns(of.Node)
+		}
 		switch n := o.Node.(type) {
 		case *logical.Project:
 			for _, item := range n.Items {
@@ -102,8 +118,6 @@ func columnsUsed(b *opgraph.Builder, of *physical.Operator) (used []int) {
 			}
 		case *logical.Filter:
 			used = logical.UnionOf(used, append(columnsUsed(b, o), logical.ColumnsOf(n.Predicate)...))
-		default:
-			return logical.AllColumns(of.Node)
 		}
 	}
 	return used

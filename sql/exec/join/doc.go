@@ -4,7 +4,8 @@
 // Bounded joins probe a columnar hashTable of the right side with chunks of the left (hashProbe). broadcastJoin shares
 // one table among the tasks of a process, and needs no exchange of the left side: see buildStage. hashJoin partitions
 // both sides by their keys. Both use graceJoin for data that does not fit in memory, and a rangeIndex if the residual
-// predicate has inequalities.
+// predicate has inequalities. They borrow their input, retain it in the blocks and frames of package block, and lend
+// their output. Only a job with checkpoints encodes single rows, for its input logs and its hash exchanges.
 //
 // Streaming joins store encoded rows in the tables of package rows, and probe them a row at a time (joinCore). streamJoin
 // is the regular, window and lookup join. intervalJoin and temporalJoin store each key's rows in event-time order, and

@@ -5,12 +5,13 @@ import (
 
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/base"
-	"github.com/weirflow/weir/sql/exec/recordstore"
+	"github.com/weirflow/weir/sql/exec/block"
+	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
-	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
 )
 
@@ -18,27 +19,30 @@ import (
 type buildMessage struct {
 	// Attempt identifies messages that an unaligned checkpoint has saved. The sender repeats them from its log.
 	Attempt flow.Attempt
-	Chunk   table.Chunk
+	// Chunk has one string, which consists of frames. Checkpoints store the schema of this type, so it must not change.
+	Chunk table.Chunk
 	// Senders is the number of sending subtasks in the message that completes a sender's rows, and otherwise 0.
 	Senders int
 	// Checkpoint is that of the last barrier that the sender handled before that message.
 	Checkpoint flow.Epoch
 }
 
-// buildLayout returns the input columns that a stage's table stores, their types, and the key among them.
-func buildLayout(n *logical.HashBuild) (stored []int, types []table.Type, key []int) {
-	stored, key = logical.AllColumns(n), n.Key
-	if n.KeysOnly {
-		stored, key = n.Key, make([]int, len(n.Key))
-		for i := range key {
-			key[i] = i
-		}
+// layout returns the input columns that a stage logs, and the layout of its table, which has the same columns.
+func (s *buildStage) layout() (logged []int, layout block.Layout) {
+	n := s.node
+	layout = block.Layout{Types: logical.ColumnTypes(n.Columns()), Key: n.Key}
+	if !n.KeysOnly {
+		return logical.AllColumns(n), layout
 	}
-	columns := n.Columns()
-	for _, c := range stored {
-		types = append(types, columns[c].Type)
+	return n.Key, block.Layout{Types: layout.KeyTypes(), Key: firstColumns(len(n.Key))}
+}
+
+func firstColumns(n int) []int {
+	key := make([]int, n)
+	for i := range key {
+		key[i] = i
 	}
-	return stored, types, key
+	return key
 }
 
 // buildSender broadcasts the input of a build stage. See buildStage.
@@ -46,61 +50,63 @@ type buildSender struct {
 	base.Operator[buildMessage]
 	checkpoints bool
 	stored      []int
-	types       []table.Type
-	encoder     base.RecordEncoder
-	log         *recordstore.InputLog
+	layout      block.Layout
+	log         rowLog
 	replayed    bool
 	checkpoint  flow.Epoch
-	messages    flow.Batch[buildMessage]
+
+	framer   framer
+	columns  []table.Vector
+	key      []*table.Vector
+	rows     []int32
+	messages flow.Batch[buildMessage]
 }
 
-func newBuildSender(n *logical.HashBuild, checkpoints bool) *buildSender {
-	stored, types, _ := buildLayout(n)
-	return &buildSender{checkpoints: checkpoints, stored: stored, types: types,
-		encoder: base.NewRecordEncoder(types, nil, base.MatchingKey)}
+func newBuildSender(stage *buildStage, checkpoints bool) *buildSender {
+	stored, layout := stage.layout()
+	return &buildSender{checkpoints: checkpoints, stored: stored, layout: layout, framer: newFramer(layout.Types),
+		columns: make([]table.Vector, len(stored))}
 }
 
 func (s *buildSender) Open(ctx *operator.Context) (err error) {
 	if err := s.Operator.Open(ctx); err != nil {
 		return err
 	}
-	s.log, err = recordstore.OpenInputLog(ctx, s.checkpoints)
+	s.log, err = openRowLog(ctx, s.checkpoints, s.layout.Types)
 	return err
 }
 
 func (s *buildSender) Inlet(flow.Port) any { return s }
 
+// Borrows implements [base.Borrower].
+func (*buildSender) Borrows() bool { return true }
+
 func (s *buildSender) Receive(b *flow.Batch[table.Chunk]) error {
 	if err := s.rebroadcast(); err != nil {
 		return err
 	}
-	for i := range b.Values {
-		s.Count(&b.Values[i])
-		c := s.compact(&b.Values[i])
-		if s.log != nil {
-			s.log.Append(0, s.encoder.Encode(&c, nil), nil)
+	for _, c := range b.Values {
+		s.Count(&c)
+		for j, from := range s.stored {
+			s.columns[j] = c.Columns[from]
 		}
-		if err := s.broadcast(buildMessage{Chunk: c}); err != nil {
+		c.Columns = s.columns
+		if s.log.enabled() {
+			s.log.add(&c)
+		}
+		if err := s.broadcastRows(&c); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// compact returns the stored columns of the selected rows. It copies strings, which may pin a whole block of a file.
-func (s *buildSender) compact(c *table.Chunk) table.Chunk {
-	out := table.Chunk{Rows: c.Len(), Columns: make([]table.Vector, len(s.stored))}
-	for j, from := range s.stored {
-		v := &out.Columns[j]
-		if c.Chosen != nil {
-			*v = c.Columns[from].Pick(c.Chosen)
-		} else {
-			*v = c.Columns[from].First(c.Rows)
-			v.Texts = slices.Clone(v.Texts)
-		}
-		table.Own(v.Texts)
-	}
-	return out
+// broadcastRows sends the rows that can have a match. It modifies the selection of c.
+func (s *buildSender) broadcastRows(c *table.Chunk) error {
+	s.key = s.layout.KeyOf(c, s.key)
+	s.rows = resized(s.rows, c.Len())
+	c.Chosen = withoutNulls(s.key, eval.Selection(c), s.rows)
+	return s.broadcast(buildMessage{Chunk: table.Chunk{Rows: 1, Columns: []table.Vector{{Texts: []string{s.framer.frames(c)}}}}})
 }
 
 func (s *buildSender) broadcast(m buildMessage) error {
@@ -115,14 +121,11 @@ func (s *buildSender) rebroadcast() error {
 		return nil
 	}
 	s.replayed = true
-	rows := rowenc.NewBuilder(s.types)
-	return s.log.Replay(func(_ int, records []rowenc.Encoded) error {
-		return s.broadcast(buildMessage{Chunk: rowenc.DecodeRows(rows, records)})
-	})
+	return s.log.replay(s.broadcastRows)
 }
 
 func (s *buildSender) Barrier(b flow.Barrier) ([]byte, error) {
-	if s.log != nil {
+	if s.log.enabled() {
 		s.log.Flush()
 		s.checkpoint = b.Epoch
 	}
@@ -144,10 +147,9 @@ func (s *buildSender) EndInput(flow.Port) error {
 type buildReceiver struct {
 	operator.Base
 	stage   *buildStage
-	key     []int
 	entered bool
 	result  *buildResult // nil if another subtask builds the table, and after it is published
-	encoder base.RecordEncoder
+	decoder *block.Decoder
 	// complete counts the senders that have sent all their rows, out of senders.
 	complete, senders int
 }
@@ -159,15 +161,10 @@ func (r *buildReceiver) Open(ctx *operator.Context) error {
 	if !r.stage.claim() {
 		return nil
 	}
-	_, types, key := buildLayout(r.stage.node)
-	r.key = key
-	r.result = &buildResult{table: &hashTable{types: types},
-		memory: mempool.Reserve(ctx.Task.Context(), "the hash table of a join", "")}
-	keyTypes := make([]table.Type, len(key))
-	for i, c := range key {
-		keyTypes[i] = types[c]
-	}
-	r.encoder = base.NewRecordEncoder(types, keyTypes, base.DropNullKey)
+	_, layout := r.stage.layout()
+	r.decoder = block.NewDecoder(layout.Types)
+	r.result = &buildResult{tableBuilder: tableBuilder{table: newHashTable(layout), dir: spillDir(ctx),
+		memory: mempool.Reserve(ctx.Task.Context(), "the hash table of a join", "")}}
 	return nil
 }
 
@@ -182,7 +179,7 @@ func (r *buildReceiver) Receive(b *flow.Batch[buildMessage]) error {
 			r.complete, r.senders = r.complete+1, m.Senders
 			r.result.checkpoint = max(r.result.checkpoint, m.Checkpoint)
 		default:
-			if err := r.add(&m.Chunk); err != nil {
+			if err := r.decoder.Each(m.Chunk.Columns[0].Texts[0], r.add); err != nil {
 				return err
 			}
 		}
@@ -191,35 +188,48 @@ func (r *buildReceiver) Receive(b *flow.Batch[buildMessage]) error {
 }
 
 func (r *buildReceiver) add(c *table.Chunk) error {
-	h := r.result.table
-	if h == nil {
-		return r.spill(c)
-	}
-	h.add(c)
-	if len(r.key) == 0 || h.rows < maxHashTableRows-eval.RowsPerChunk && r.result.memory.TryResize(h.bytes) {
-		return nil
-	}
-	r.Log.Debug("the build side of a join does not fit in memory and is spilled", "rows", h.rows, "bytes", h.bytes)
-	r.result.table, r.result.spilled = nil, recordstore.NewPartitions(r.Context, 0)
-	defer r.result.memory.Free()
-	for i := 0; i < len(h.chunks) && !r.stage.node.KeysOnly; i++ {
-		if err := r.spill(&h.chunks[i]); err != nil {
-			return err
-		}
-		h.chunks[i] = table.Chunk{}
+	switch result := r.result; {
+	case len(r.stage.node.Key) == 0: // A scalar subquery is never spilled.
+		result.grow(c)
+	case !r.stage.node.KeysOnly:
+		return result.add(c)
+	case result.table != nil && !result.grow(c):
+		result.dropTable() // The runtime filters will pass all rows.
 	}
 	return nil
 }
 
-func (r *buildReceiver) spill(c *table.Chunk) error {
-	if r.stage.node.KeysOnly { // Its runtime filters pass all rows.
+// finish derives what the readers of the stage need, and releases the rest.
+func (r *buildReceiver) finish() error {
+	result := r.result
+	h := result.table
+	switch {
+	case result.spilled != nil:
+		r.Log.Debug("the build side of a join does not fit in memory and was spilled")
+		return result.spilled.Flush(nil)
+	case h == nil:
+		return nil
+	case r.stage.node.KeysOnly:
+		h.markDense(stagePositions)
+		result.filter = newKeyFilter(h)
+		result.dropTable()
+		result.memory.Set(8 * int64(len(result.filter.words)))
 		return nil
 	}
-	key := make([]*table.Vector, len(r.key))
-	for i, j := range r.key {
-		key[i] = &c.Columns[j]
+	h.index(stagePositions)
+	filterBytes := 0
+	if r.stage.filtered.Load() {
+		result.filter = newKeyFilter(h)
+		filterBytes = 8 * len(result.filter.words) * function.Bit(!h.dense)
 	}
-	return r.result.spilled.AddAll(r.encoder.Encode(c, key), nil, nil)
+	if len(h.layout.Key) == 0 && h.Len() > 0 {
+		result.values = vector.Own(new(h.Slice(new(block.Buffers), 0, 1))).Columns
+	}
+	if h.dense && !slices.Contains(r.stage.joined, h.layout.Key[0]) { // The bitmap has all that probes need.
+		h.Columns[h.layout.Key[0]].Reset()
+	}
+	result.memory.Set(h.size() + int64(filterBytes))
+	return nil
 }
 
 func (r *buildReceiver) EndInput(flow.Port) error {
@@ -231,11 +241,11 @@ func (r *buildReceiver) EndInput(flow.Port) error {
 		r.stage.publish(nil)
 		return nil
 	}
-	if h := result.table; h != nil {
-		h.index(r.key)
-		result.memory.Set(h.bytes)
+	if err := r.finish(); err != nil {
+		return err
 	}
 	r.result = nil
+	r.decoder = nil
 	r.stage.publish(result)
 	return nil
 }

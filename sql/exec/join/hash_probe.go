@@ -3,16 +3,18 @@ package join
 import (
 	"context"
 	"math"
-	"slices"
 
 	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/table"
 )
 
 // hashProbe is the core of all bounded joins: it joins chunks of the left input with a hash table of the right input.
+// It borrows the chunks, and lends its output. Both sides may have further columns after those of the plan.
 type hashProbe struct {
 	kind  logical.JoinKind
 	types [2][]table.Type // of the left and the right columns of a pair
@@ -31,18 +33,22 @@ type hashProbe struct {
 	cursor tableCursor
 	// matched flags the rows of the current chunk and, for right and full joins, the rows of the table.
 	matched [2][]bool
-	// joinedBefore flags rows of the current chunk and of the table; a pair of two such rows has already been emitted.
-	// Either slice may be too short. See hashJoin.migrate.
-	joinedBefore [2][]bool
+	// marked reports that the last column of each side flags rows. A pair of two such rows has already been emitted; see
+	// hashJoin.migrate.
+	marked bool
 	// blocks is nil unless the table has only a part of the right rows with its keys.
 	blocks *blockMatches
 	// lefts and rights are the candidate pairs that have not been emitted yet.
 	lefts, rights []int32
+	out           pairOutput
+	unmatched     block.Buffers
 }
 
 func newHashProbe(n *logical.Join, used []int) (p *hashProbe, err error) {
 	p = &hashProbe{kind: n.Kind,
 		types: [2][]table.Type{logical.ColumnTypes(n.Left.Columns()), logical.ColumnTypes(n.Right.Columns())}, used: used}
+	p.out = pairOutput{columns: make([]table.Vector, len(p.types[0])+len(p.types[1])),
+		left: make([]vector.Buffer, len(p.types[0])), right: make([]block.Buffer, len(p.types[1]))}
 	if n.Residual != nil {
 		p.residualColumns = logical.ColumnsUsed(n.Residual)
 		if p.residual, err = eval.CompilePredicate(n.Residual); err == nil {
@@ -53,6 +59,18 @@ func newHashProbe(n *logical.Join, used []int) (p *hashProbe, err error) {
 		}
 	}
 	return p, err
+}
+
+// inputColumns returns the columns of one side that a join needs, apart from its key, for some output columns.
+func inputColumns(n *logical.Join, used []int, side int) []int {
+	columns := []int{}
+	width := len(n.Left.Columns())
+	for _, j := range logical.UnionOf(used, logical.ColumnsUsed(n.Residual)) {
+		if function.Bit(j >= width) == side {
+			columns = append(columns, j-side*width)
+		}
+	}
+	return columns
 }
 
 // emitsAlone reports whether a join emits a row of one side by itself, depending on whether it has a match.
@@ -73,11 +91,11 @@ func (p *hashProbe) existence() bool { return p.kind == logical.Semi || p.kind =
 func (p *hashProbe) begin(h *hashTable) {
 	p.cursor.attach(h)
 	if emitsAlone(p.kind, 1, false) {
-		p.matched[1] = make([]bool, h.rows)
+		p.matched[1] = make([]bool, h.Len())
 	}
 	p.untilIndex = math.MaxInt64
 	if p.ranges != nil {
-		p.untilIndex = indexCostInPairs * int64(h.rows)
+		p.untilIndex = indexCostInPairs * int64(h.Len())
 	}
 }
 
@@ -92,7 +110,7 @@ func (p *hashProbe) indexRanges() {
 		p.rangeMemory = mempool.Reserve(p.ctx, "the index of a range join", "")
 	}
 	if !p.rangesReserved { // A refusal would make the join quadratic, so other operators must spill instead.
-		p.rangeMemory.Set(rangeBytesPerRow * int64(h.rows))
+		p.rangeMemory.Set(rangeBytesPerRow * int64(h.Len()))
 	}
 	p.ranges.build(h)
 }
@@ -100,6 +118,7 @@ func (p *hashProbe) indexRanges() {
 // release forgets the table.
 func (p *hashProbe) release() {
 	p.cursor.hashTable = nil
+	p.matched[1] = nil
 	if p.rangeMemory != nil {
 		p.ranges.reset()
 		p.rangeMemory.Free()
@@ -110,31 +129,62 @@ func (p *hashProbe) release() {
 func (p *hashProbe) onlyFilters() bool {
 	leftOnly := len(p.used) == 0 || p.used[len(p.used)-1] < len(p.types[0])
 	return p.residual == nil &&
-		(p.kind == logical.Semi || p.kind == logical.Inner && p.cursor.unique && leftOnly && p.joinedBefore[0] == nil)
+		(p.kind == logical.Semi && p.blocks == nil || p.kind == logical.Inner && p.cursor.unique() && leftOnly && !p.marked)
 }
 
 // probe joins the selected rows of a chunk, whose key is given.
-func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
-	t := &p.cursor
+func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) (err error) {
 	if p.onlyFilters() {
-		rows, _ := t.find(key, eval.Selection(c), false)
-		out := *c
-		if p.kind == logical.Inner {
-			out.Columns = slices.Concat(c.Columns, make([]table.Vector, len(p.types[1])))
-		}
-		if len(rows) < c.Len() {
-			out.Chosen = append([]int32{}, rows...)
-		}
-		return p.emit(out)
+		rows, _ := p.cursor.find(key, eval.Selection(c), false)
+		return p.emitAlone(0, c, rows)
 	}
-	rows, matches := t.find(key, p.filters[0].candidates(c), true)
-	p.matched[0] = eval.Sized(p.matched[0], c.Rows)
-	matched, existence := p.matched[0], p.existence()
-	clear(matched)
+	rows, matches := p.cursor.find(key, p.filters[0].candidates(c), !p.keysOnly())
+	p.matched[0] = resized(p.matched[0], c.Rows)
+	clear(p.matched[0])
+	switch {
+	case p.keysOnly():
+		p.mark(rows, nil)
+	case p.cursor.unique():
+		err = p.joinFirstCandidates(c, rows, matches)
+	default:
+		err = p.joinChains(c, rows, matches)
+	}
+	if err != nil || p.kind == logical.Inner || p.kind == logical.Right {
+		return err
+	}
+	if p.blocks != nil {
+		p.blocks.merge(p.matched[0])
+		if !p.blocks.last {
+			return nil
+		}
+	}
+	return p.emitFlagged(0, c, p.matched[0], p.kind == logical.Semi)
+}
+
+// keysOnly reports whether only the distinct keys of the right input matter.
+func (p *hashProbe) keysOnly() bool { return p.existence() && p.residual == nil }
+
+// joinFirstCandidates joins each row with the first row of the table that has its key.
+func (p *hashProbe) joinFirstCandidates(c *table.Chunk, rows, matches []int32) error {
+	p.lefts = append(p.lefts, rows...)
+	p.rights = resized(p.rights, len(matches))
+	rights := p.rights
+	for i, match := range matches {
+		rights[i] = match - 1
+	}
+	return p.emitPairs(c, true)
+}
+
+// joinChains joins each row with all rows of the table that have its key.
+func (p *hashProbe) joinChains(c *table.Chunk, rows, matches []int32) error {
+	next := p.cursor.next
+	matched := p.matched[0]
+	existence := p.existence()
 	indexed := p.ranges.prepare(c, rows)
-	firstTested := existence && p.residual != nil && !t.unique && !indexed
+	// One candidate often decides a semi or anti join, which would otherwise collect a chunk of pairs for one row.
+	firstTested := existence && !indexed
 	if firstTested {
-		if err := p.testFirstCandidates(c, rows, matches); err != nil {
+		if err := p.joinFirstCandidates(c, rows, matches); err != nil {
 			return err
 		}
 	}
@@ -149,59 +199,26 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) error {
 			}
 			break
 		}
-		if existence && p.residual == nil {
-			matched[row] = true
-			continue
-		}
 		at := matches[n]
 		if firstTested && !matched[row] {
-			at = t.match(key, row, t.after(at))
+			at = next[at-1]
 		}
-		for ; at != 0 && (!existence || !matched[row]); at = t.match(key, row, t.after(at)) {
+		for ; at != 0 && (!existence || !matched[row]); at = next[at-1] {
+			p.lefts = append(p.lefts, row)
+			p.rights = append(p.rights, at-1)
 			if len(p.lefts) == eval.RowsPerChunk {
 				if err := p.emitPairs(c, false); err != nil {
 					return err
 				}
 			}
-			p.lefts, p.rights = append(p.lefts, row), append(p.rights, at-1)
-			if t.unique {
-				break
-			}
 		}
-	}
-	if err := p.emitPairs(c, t.unique); err != nil || p.kind == logical.Inner || p.kind == logical.Right {
-		return err
-	}
-	if p.blocks != nil {
-		p.blocks.merge(matched)
-		if !p.blocks.last {
-			return nil
-		}
-	}
-	alone := table.Chunk{Rows: c.Rows, Columns: c.Columns, Chosen: make([]int32, 0, c.Len())}
-	for _, row := range eval.Selection(c) {
-		if emitsAlone(p.kind, 0, matched[row]) {
-			alone.Chosen = append(alone.Chosen, row)
-		}
-	}
-	if !existence && len(alone.Chosen) > 0 {
-		alone.Columns = slices.Concat(c.Columns, nullColumns(p.types[1], c.Rows))
-	}
-	return p.emit(alone)
-}
-
-// testFirstCandidates evaluates the residual predicate for one candidate of each row. That often decides a semi or anti
-// join, which would otherwise collect a whole chunk of pairs for a row with many candidates.
-func (p *hashProbe) testFirstCandidates(c *table.Chunk, rows, matches []int32) error {
-	for n, row := range rows {
-		p.lefts, p.rights = append(p.lefts, row), append(p.rights, matches[n]-1)
 	}
 	return p.emitPairs(c, false)
 }
 
 // probeRanges collects the candidate pairs of some rows from the range index.
 func (p *hashProbe) probeRanges(c *table.Chunk, rows, matches []int32) (err error) {
-	if p.existence() { // as in testFirstCandidates
+	if p.existence() { // as in joinChains
 		if err := p.emitPairs(c, false); err != nil {
 			return err
 		}
@@ -229,14 +246,6 @@ func (p *hashProbe) probeRanges(c *table.Chunk, rows, matches []int32) (err erro
 	return err
 }
 
-func nullColumns(types []table.Type, rows int) []table.Vector {
-	columns := make([]table.Vector, len(types))
-	for i, t := range types {
-		columns[i] = eval.NullVector(t, rows)
-	}
-	return columns
-}
-
 // emitPairs emits the candidate pairs that satisfy the residual predicate. distinct reports that no left row occurs in
 // two of them.
 func (p *hashProbe) emitPairs(c *table.Chunk, distinct bool) error {
@@ -245,12 +254,8 @@ func (p *hashProbe) emitPairs(c *table.Chunk, distinct bool) error {
 	if err := p.ctx.Err(); err != nil || len(lefts) == 0 { // There may be many pairs of which none is emitted.
 		return err
 	}
-	width := len(c.Columns) + len(p.types[1])
 	if p.residual != nil {
-		candidates := table.Chunk{Rows: len(lefts), Columns: make([]table.Vector, width)}
-		for _, j := range p.residualColumns {
-			candidates.Columns[j] = p.column(c, j, lefts, rights)
-		}
+		candidates := p.pairs(c, p.residualColumns, lefts, rights)
 		passed, err := p.residual(&candidates, eval.Selection(&candidates))
 		if err != nil {
 			return err
@@ -266,20 +271,10 @@ func (p *hashProbe) emitPairs(c *table.Chunk, distinct bool) error {
 	if p.existence() {
 		return nil
 	}
-	if p.joinedBefore[0] != nil {
-		lefts, rights = p.newPairs(lefts, rights)
+	if p.marked {
+		lefts, rights = p.newPairs(c, lefts, rights)
 	}
-	out := table.Chunk{Rows: len(lefts), Columns: make([]table.Vector, width)}
-	shared := 0
-	if distinct && len(lefts) == c.Rows {
-		shared = copy(out.Columns, c.Columns)
-	}
-	for _, j := range p.used {
-		if j >= shared {
-			out.Columns[j] = p.column(c, j, lefts, rights)
-		}
-	}
-	return p.emit(out)
+	return p.emitMatches(c, lefts, rights, distinct)
 }
 
 func (p *hashProbe) mark(lefts, rights []int32) {
@@ -293,47 +288,15 @@ func (p *hashProbe) mark(lefts, rights []int32) {
 	}
 }
 
-func (p *hashProbe) newPairs(lefts, rights []int32) (_, _ []int32) {
-	flagged := func(side int, row int32) bool {
-		return int(row) < len(p.joinedBefore[side]) && p.joinedBefore[side][row]
-	}
+// newPairs removes the pairs of two marked rows.
+func (p *hashProbe) newPairs(c *table.Chunk, lefts, rights []int32) (_, _ []int32) {
+	left := c.Columns[len(c.Columns)-1].Bools
+	right := p.cursor.Columns[len(p.cursor.Columns)-1].Gather(&p.cursor.stored, rights).Bools
 	n := 0
-	for i := range lefts {
-		lefts[n], rights[n] = lefts[i], rights[i]
-		n += function.Bit(!flagged(0, lefts[i]) || !flagged(1, rights[i]))
+	for i, row := range lefts {
+		lefts[n] = row
+		rights[n] = rights[i]
+		n += function.Bit(!left[row] || !right[i])
 	}
 	return lefts[:n], rights[:n]
-}
-
-// column gathers one column of some pairs.
-func (p *hashProbe) column(c *table.Chunk, j int, lefts, rights []int32) table.Vector {
-	if j < len(c.Columns) {
-		return c.Columns[j].Pick(lefts)
-	}
-	return p.cursor.columns[j-len(c.Columns)].Pick(rights)
-}
-
-// end emits the unmatched rows of the table if the join is a right or full join, and releases the table.
-func (p *hashProbe) end() error {
-	defer func() {
-		p.release()
-		p.matched[1] = nil
-		p.joinedBefore = [2][]bool{}
-	}()
-	var rows []int32
-	for row, matched := range p.matched[1] {
-		if !matched {
-			rows = append(rows, int32(row))
-		}
-	}
-	for some := range slices.Chunk(rows, eval.RowsPerChunk) {
-		out := table.Chunk{Rows: len(some), Columns: nullColumns(p.types[0], len(some))}
-		for j := range p.types[1] {
-			out.Columns = append(out.Columns, p.cursor.columns[j].Pick(some))
-		}
-		if err := p.emit(out); err != nil {
-			return err
-		}
-	}
-	return nil
 }

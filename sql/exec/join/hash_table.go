@@ -1,244 +1,256 @@
 package join
 
 import (
+	"iter"
 	"math"
 	"math/bits"
-	"slices"
 
 	"github.com/weirflow/weir/sql/eval"
-	"github.com/weirflow/weir/sql/exec/hashkey"
-	"github.com/weirflow/weir/sql/function"
+	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/table"
 )
 
-// hashTable is the build side of a hash join: columnar rows with an index on their key. It is immutable once it is
-// indexed, so all tasks of a process can probe it at the same time.
+// hashTable is the build side of a hash join: a block of rows with an index on their key, which is never NULL. It is
+// immutable once it is indexed, so all tasks of a process can probe it at the same time.
 //
 // Each key has a position in a bitmap: its value if the key is a single integer from a dense range, and otherwise its
 // hash. Most probes without a match touch only the bitmap. The number of set bits before a position leads to the first
 // row with that position. Rows are numbered from 1 in the index, where 0 means none.
 type hashTable struct {
-	types  []table.Type
-	chunks []table.Chunk // until the table is indexed
-	rows   int
-	bytes  int64
+	*block.Block
+	layout block.Layout
 
-	columns  []table.Vector
-	key      []*table.Vector
-	keyTypes []table.Type
-	hasher   *hashkey.Hasher
-	dense    bool  // positions are values minus minimum
-	minimum  int64 // of the key, if it is dense
-	bitmap   []bitmapWord
-	first    []int32
-	next     []int32 // for each row, the next one with its position; nil if no position has two rows
-	unique   bool
+	keyBitmap
+	before []int32 // for each word of the bitmap, the number of set bits in earlier words
+	first  []int32
+	// next has, for each row, the next one with its key. It is nil if the keys are unique.
+	next []int32
+	// collides has, for the first row of each key, that of another key with the same position. It may be nil.
+	collides []int32
 }
 
-type bitmapWord struct {
-	bits   uint64
-	before int32 // the number of set bits in earlier words
+// keyBitmap has a bit for each position.
+type keyBitmap struct {
+	words []uint64
+	// dense reports that positions are values minus minimum. The last position is then never set.
+	dense   bool
+	minimum int64
 }
 
 const (
-	maxHashTableRows = math.MaxInt32 - 1
+	maxHashTableRows = math.MaxInt32 / 2
+	// indexBytesPerRow is reserved for the index before it is built.
 	indexBytesPerRow = 16
+	// A key is dense if its range has at most densePositionsPerRow values for each row. Otherwise the bitmap has
+	// hashedPositionsPerRow.
+	densePositionsPerRow  = 64
+	hashedPositionsPerRow = 16
+	// The bitmap of a stage, which is built once and probed often, may have stagePositions however few rows it has.
+	stagePositions = 1 << 23
 )
 
-// add appends a chunk without a selection vector, and does not modify it.
-func (h *hashTable) add(c *table.Chunk) {
-	size := indexBytesPerRow * c.Rows
-	for i := range c.Columns {
-		v := &c.Columns[i]
-		size += len(v.Nulls) + len(v.Bools) + 8*(len(v.Integers)+len(v.Floats)) + 16*(len(v.Texts)+len(v.Intervals)) + 24*len(v.Numbers)
-		for _, s := range v.Texts {
-			size += len(s)
+func newHashTable(layout block.Layout) *hashTable {
+	return &hashTable{Block: block.New(layout.Types), layout: layout}
+}
+
+// size returns the memory of an indexed table.
+func (h *hashTable) size() int64 {
+	return h.Bytes() + 8*int64(len(h.words)) + 4*int64(len(h.before)+len(h.first)+len(h.next)+len(h.collides))
+}
+
+// release lets other tables reuse the memory. It does nothing if h is nil.
+func (h *hashTable) release() {
+	if h != nil {
+		h.Reset()
+		*h = hashTable{Block: h.Block, layout: h.layout}
+	}
+}
+
+// chunks yields some columns of all rows in lent chunks, each with the number of rows before it.
+func (h *hashTable) chunks(columns []int) iter.Seq2[int32, *table.Chunk] {
+	return func(yield func(int32, *table.Chunk) bool) {
+		buffers := make([]block.Buffer, len(columns))
+		c := table.Chunk{Columns: make([]table.Vector, len(h.Columns)), Lent: true}
+		rows := make([]int32, min(h.Len(), rowsPerScan))
+		for from := 0; from < h.Len(); from += c.Rows {
+			c.Rows = min(h.Len()-from, len(rows))
+			for i := range rows {
+				rows[i] = int32(from + i)
+			}
+			for i, column := range columns {
+				c.Columns[column] = h.Columns[column].Gather(&buffers[i], rows[:c.Rows])
+			}
+			if !yield(int32(from), &c) {
+				return
+			}
 		}
 	}
-	h.chunks = append(h.chunks, table.Chunk{Rows: c.Rows, Columns: slices.Clone(c.Columns)})
-	h.rows += c.Rows
-	h.bytes += int64(size)
 }
 
-// index builds the index after the last call of add. Rows with NULL in their key are never found.
-func (h *hashTable) index(key []int) {
-	h.columns = make([]table.Vector, len(h.types))
-	for j, t := range h.types {
-		h.columns[j] = h.concatenate(j, t.Kind.Store())
-	}
-	h.chunks = nil
-	var types []table.Type
-	for _, j := range key {
-		h.key, types = append(h.key, &h.columns[j]), append(types, h.types[j])
-	}
-	h.keyTypes, h.hasher = types, hashkey.NewHasher(types)
-	rows := eval.AllRows(h.rows)
-	for _, v := range h.key {
-		rows = eval.NonNull(v, rows, rows)
-	}
-	h.bitmap = make([]bitmapWord, h.choosePositions(rows)/64+1)
-	h.insert(rows, h.positions(h.hasher, h.key, rows, nil))
-}
+// rowsPerScan keeps the buffers small with which a table reads its own rows.
+const rowsPerScan = 1024
 
-// concatenate moves a column of all chunks into one vector.
-func (h *hashTable) concatenate(j int, s table.Store) table.Vector {
-	to, at := table.NewVector(s, h.rows), 0
-	for _, c := range h.chunks {
-		v := &c.Columns[j]
-		if v.Nulls != nil {
-			to.Nulls = eval.Sized(to.Nulls, h.rows)
-		}
-		copyAt(to.Nulls, at, v.Nulls, c.Rows)
-		copyAt(to.Bools, at, v.Bools, c.Rows)
-		copyAt(to.Integers, at, v.Integers, c.Rows)
-		copyAt(to.Floats, at, v.Floats, c.Rows)
-		copyAt(to.Texts, at, v.Texts, c.Rows)
-		copyAt(to.Numbers, at, v.Numbers, c.Rows)
-		copyAt(to.Intervals, at, v.Intervals, c.Rows)
-		*v, at = table.Vector{}, at+c.Rows
+// markDense builds the bitmap if the key is dense. It may have so many positions in any case.
+func (h *hashTable) markDense(positions uint64) {
+	key := h.layout.Key
+	if len(key) != 1 || h.layout.Types[key[0]].Kind.Store() != table.InIntegers || h.Len() == 0 {
+		return
 	}
-	return to
-}
-
-func copyAt[V any](to []V, at int, from []V, n int) {
-	if to != nil {
-		copy(to[at:at+n], from)
+	least, greatest := h.Columns[key[0]].Bounds()
+	span := uint64(greatest - least)
+	if span >= max(positions, densePositionsPerRow*uint64(h.Len())) {
+		return
 	}
-}
-
-// choosePositions decides whether the key is dense, and returns the largest position.
-func (h *hashTable) choosePositions(rows []int32) uint64 {
-	if len(h.key) == 1 && h.keyTypes[0].Kind.Store() == table.InIntegers && len(rows) > 0 {
-		low, high := int64(math.MaxInt64), int64(math.MinInt64)
-		for _, i := range rows {
-			low, high = min(low, h.key[0].Integers[i]), max(high, h.key[0].Integers[i])
-		}
-		if span := uint64(high - low); span < max(1<<23, 64*uint64(len(rows))) {
-			h.dense = true
-			h.minimum = low
-			return span
+	words := make([]uint64, (span+1)/64+1)
+	for _, c := range h.chunks(key) {
+		for _, x := range c.Columns[key[0]].Integers {
+			p := uint64(x - least)
+			words[p/64] |= 1 << (p % 64)
 		}
 	}
-	return 16 * uint64(len(rows))
+	h.keyBitmap = keyBitmap{words: words, dense: true, minimum: least}
 }
 
-// positions computes the positions of keys that contain no NULL. A position may lie beyond the bitmap.
-func (h *hashTable) positions(by *hashkey.Hasher, key []*table.Vector, rows []int32, to []uint64) []uint64 {
-	if h.dense {
-		to = eval.Sized(to, len(rows))
-		for n, i := range rows {
-			to[n] = uint64(key[0].Integers[i] - h.minimum)
+// index builds the index after the last row has been appended. positions is as for markDense.
+func (h *hashTable) index(positions uint64) {
+	var f tableCursor
+	f.attach(h)
+	var key []*table.Vector
+	h.markDense(positions)
+	if !h.dense {
+		h.words = make([]uint64, hashedPositionsPerRow*h.Len()/64+1)
+		for _, c := range h.chunks(h.layout.Key) {
+			key = h.layout.KeyOf(c, key)
+			for _, p := range f.hashPositions(key, eval.Selection(c)) {
+				h.words[p/64] |= 1 << (p % 64)
+			}
 		}
-		return to
 	}
-	to = by.Hash(key, rows, to)
-	for n, hash := range to {
-		to[n], _ = bits.Mul64(hash, 64*uint64(len(h.bitmap)))
+	h.before = make([]int32, len(h.words))
+	n := 0
+	for i, word := range h.words {
+		h.before[i] = int32(n)
+		n += bits.OnesCount64(word)
 	}
-	return to
+	h.first = make([]int32, n)
+	for from, c := range h.chunks(h.layout.Key) {
+		key = h.layout.KeyOf(c, key)
+		if h.dense {
+			h.insertDense(key[0].Integers, from)
+		} else {
+			f.insertHashed(key, eval.Selection(c), from)
+		}
+	}
+	for row := len(h.next) - 1; row >= 0; row-- { // Backwards, so that each chain is in the order of the input.
+		if head := -h.next[row]; head > 0 {
+			h.next[row] = h.next[head-1]
+			h.next[head-1] = int32(row + 1)
+		}
+	}
 }
 
-func (h *hashTable) bit(position uint64) int {
-	if position/64 >= uint64(len(h.bitmap)) {
-		return 0
+// addDuplicate notes that a row has the key of an earlier one. Until index links them, next has that row's negative.
+func (h *hashTable) addDuplicate(row, head int32) {
+	if h.next == nil {
+		h.next = make([]int32, h.Len())
 	}
-	return int(h.bitmap[position/64].bits >> (position % 64) & 1)
+	h.next[row-1] = -head
+}
+
+func (h *hashTable) insertDense(values []int64, from int32) {
+	for i, x := range values {
+		row := from + int32(i) + 1
+		if first := &h.first[h.rank(uint64(x-h.minimum))]; *first == 0 {
+			*first = row
+		} else {
+			h.addDuplicate(row, *first)
+		}
+	}
+}
+
+// insertHashed indexes a chunk of the table. In each round, the rows whose slot is taken are compared with its owner.
+func (f *tableCursor) insertHashed(key []*table.Vector, rows []int32, from int32) {
+	f.pending = eval.Sized(f.pending, len(rows))
+	f.candidates = eval.Sized(f.candidates, len(rows))
+	n := 0
+	claim := func(slot *int32, row int32) {
+		if *slot == 0 {
+			*slot = from + row + 1
+			return
+		}
+		f.pending[n] = row
+		f.candidates[n] = *slot - 1
+		n++
+	}
+	ranks := f.hashPositions(key, rows)
+	for i, p := range ranks { // A loop of its own lets the cache misses overlap.
+		ranks[i] = uint64(f.rank(p))
+	}
+	for i, rank := range ranks {
+		claim(&f.first[rank], rows[i])
+	}
+	for n > 0 {
+		differs := f.compare(key, f.pending[:n], f.candidates[:n])
+		n = 0
+		for i, differ := range differs {
+			if !differ {
+				f.addDuplicate(from+f.pending[i]+1, f.candidates[i]+1)
+				continue
+			}
+			if f.collides == nil {
+				f.collides = make([]int32, f.Len())
+			}
+			claim(&f.collides[f.candidates[i]], f.pending[i])
+		}
+	}
 }
 
 // rank returns the number of set bits before a position.
 func (h *hashTable) rank(position uint64) int32 {
-	w := &h.bitmap[position/64]
-	return w.before + int32(bits.OnesCount64(w.bits&(1<<(position%64)-1)))
+	return h.before[position/64] + int32(bits.OnesCount64(h.words[position/64]&(1<<(position%64)-1)))
 }
 
-func (h *hashTable) insert(rows []int32, positions []uint64) {
-	for _, p := range positions {
-		h.bitmap[p/64].bits |= 1 << (p % 64)
-	}
-	n := int32(0)
-	for i := range h.bitmap {
-		h.bitmap[i].before = n
-		n += int32(bits.OnesCount64(h.bitmap[i].bits))
-	}
-	h.first = make([]int32, n)
-	h.unique = true
-	if int(n) < len(rows) {
-		h.next = make([]int32, h.rows)
-	}
-	for at, row := range slices.Backward(rows) {
-		first := &h.first[h.rank(positions[at])]
-		if *first != 0 {
-			h.next[row] = *first
-			h.unique = h.unique && h.match(h.key, row, *first) == 0
-		}
-		*first = row + 1
-	}
-}
+func (h *hashTable) unique() bool { return h.next == nil }
 
-// match returns the first row, in the chain that starts at row from, whose key equals row i of key.
-func (h *hashTable) match(key []*table.Vector, i, from int32) int32 {
-	for from != 0 && !h.dense && !h.hasher.Equal(key, int(i), h.key, int(from-1)) {
-		from = h.after(from)
-	}
-	return from
-}
-
-func (h *hashTable) after(row int32) int32 {
-	if h.next == nil {
+// follow returns the successor of a row in next or collides.
+func follow(links []int32, row int32) int32 {
+	if links == nil {
 		return 0
 	}
-	return h.next[row-1]
+	return links[row-1]
 }
 
-// tableCursor probes a hash table for one task.
-type tableCursor struct {
-	*hashTable
-	keyHasher      *hashkey.Hasher
-	probePositions []uint64
-	found, matches []int32
-}
-
-// attach directs the cursor to an indexed table, or to none.
-func (f *tableCursor) attach(h *hashTable) {
-	f.hashTable = h
-	if h != nil && f.keyHasher == nil {
-		f.keyHasher = hashkey.NewHasher(h.keyTypes)
+// heads yields the first row of each key.
+func (h *hashTable) heads(yield func(int32) bool) {
+	for _, head := range h.first {
+		for ; head != 0; head = follow(h.collides, head) {
+			if !yield(head) {
+				return
+			}
+		}
 	}
 }
 
-// find returns the rows that have a match and, if wantMatches is true, the first match of each. Both slices are valid
-// until the next call.
-func (f *tableCursor) find(key []*table.Vector, rows []int32, wantMatches bool) (found, matches []int32) {
-	f.found = eval.Sized(f.found, len(rows))
-	for _, v := range key {
-		rows = eval.NonNull(v, rows, f.found)
-	}
-	f.probePositions = f.positions(f.keyHasher, key, rows, f.probePositions)
-	found = f.found
-	positions := f.probePositions
+// selectDense returns the rows whose values are in a dense bitmap. It writes them to to, which may be rows.
+func (b *keyBitmap) selectDense(values []int64, rows, to []int32) []int32 {
+	words := b.words
+	minimum := b.minimum
+	last := 64*uint64(len(words)) - 1
 	n := 0
-	for i, p := range positions {
-		found[n] = rows[i]
-		positions[n] = p
-		n += f.bit(p)
+	for _, row := range rows {
+		p := uint64(values[row] - minimum)
+		_, outside := bits.Sub64(last, p, 0)
+		p ^= (p ^ last) & -outside // The compiler would use a branch for min, which is often mispredicted.
+		to[n] = row
+		n += int(words[p/64] >> (p % 64) & 1)
 	}
-	found = found[:n]
-	if f.dense && !wantMatches {
-		return found, nil
+	return to[:n]
+}
+
+// withoutNulls returns the rows whose key has no NULL. It may write them to to, which may be rows.
+func withoutNulls(key []*table.Vector, rows, to []int32) []int32 {
+	for _, v := range key {
+		rows = eval.NonNull(v, rows, to)
 	}
-	f.matches = eval.Sized(f.matches, n)
-	matches = f.matches
-	for i, p := range positions[:n] { // A loop of its own lets the cache misses overlap.
-		matches[i] = f.first[f.rank(p)]
-	}
-	if f.dense {
-		return found, matches
-	}
-	n = 0
-	for i, row := range found {
-		at := f.match(key, row, matches[i])
-		found[n], matches[n] = row, at
-		n += function.Bit(at != 0)
-	}
-	return found[:n], matches[:n]
+	return rows
 }

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/weirflow/weir/internal/base/vector/vectortest"
 	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/table"
 )
 
@@ -29,29 +31,35 @@ func TestHashTable(t *testing.T) {
 			}
 			return &table.Chunk{Rows: n, Columns: []table.Vector{v}}
 		}
-		h, want := &hashTable{types: []table.Type{table.Int64.Of()}}, map[int64][]int32{}
+		h, want := newHashTable(block.Layout{Types: []table.Type{table.Int64.Of()}, Key: []int{0}}), map[int64][]int32{}
 		chunks, unique := []*table.Chunk{some(3000), some(1), some(2500)}, true
 		for _, c := range chunks {
 			for i, k := range c.Columns[0].Integers {
 				if !c.Columns[0].Null(i) {
-					want[k] = append(want[k], int32(h.rows+i))
+					want[k] = append(want[k], int32(h.Len()))
+					h.Append(c.Columns, []int32{int32(i)})
 					unique = unique && len(want[k]) == 1
 				}
 			}
-			h.add(c)
 		}
-		h.index([]int{0})
-		if h.unique != unique {
-			t.Errorf("%s: unique is %v", name, h.unique)
+		h.index(stagePositions)
+		if h.unique() != unique {
+			t.Errorf("%s: unique is %v", name, h.unique())
 		}
 		var f tableCursor
 		f.attach(h)
+		filter := newKeyFilter(h).selector()
 		for _, c := range append(chunks, some(4000)) {
-			key := []*table.Vector{&c.Columns[0]}
+			key := []*table.Vector{new(vectortest.Encode(rng, &c.Columns[0], c.Rows))}
 			rows, first := f.find(key, eval.Selection(c), true)
+			passed := filter(key, eval.Selection(c), c.Rows)
+			missed := slices.ContainsFunc(rows, func(row int32) bool { return !slices.Contains(passed, row) })
+			if missed || len(passed) > len(rows)+c.Rows/20+1 {
+				t.Errorf("%s: the filter passes %d rows for %d matches, and misses one: %v", name, len(passed), len(rows), missed)
+			}
 			got := make([][]int32, c.Rows)
 			for n, row := range rows {
-				for at := first[n]; at != 0; at = h.match(key, row, h.after(at)) {
+				for at := first[n]; at != 0; at = follow(h.next, at) {
 					got[row] = append(got[row], at-1)
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/table"
@@ -91,14 +92,14 @@ func (x *rangeIndex) reset() {
 // hasLongChains reports whether a table has many rows for each key.
 func (h *hashTable) hasLongChains() bool {
 	pairs := int64(0)
-	for i := 0; i < len(h.first) && !h.unique; i++ {
+	for head := range h.heads {
 		n := int64(0)
-		for at := h.first[i]; at != 0; at = h.after(at) {
+		for at := head; at != 0; at = follow(h.next, at) {
 			n++
 		}
 		pairs += n * n
 	}
-	return !h.unique && pairs >= minRangeCandidates*int64(h.rows)
+	return pairs >= minRangeCandidates*int64(h.Len())
 }
 
 // build indexes a table. It does nothing if an expression fails, since the predicate may guard it against that.
@@ -111,25 +112,19 @@ func (x *rangeIndex) build(h *hashTable) {
 			return
 		}
 	}
-	x.rows, x.spans = make([]int32, 0, h.rows), make([][2]int32, h.rows)
-	by, visited := x.searched[0], make([]bool, h.rows)
-	for _, first := range h.first {
-		for head := first; head != 0; head = h.after(head) { // A chain has several keys if their hashes collide.
-			if visited[head-1] {
-				continue
+	x.rows, x.spans = make([]int32, 0, h.Len()), make([][2]int32, h.Len())
+	by := x.searched[0]
+	for head := range h.heads {
+		from := len(x.rows)
+		for at := head; at != 0; at = follow(h.next, at) {
+			if !by.values.Null(int(at-1)) && (x.pruned == nil || !x.pruned.values.Null(int(at-1))) {
+				x.rows = append(x.rows, at-1)
 			}
-			from := len(x.rows)
-			for at := head; at != 0; at = h.match(h.key, head-1, h.after(at)) {
-				visited[at-1] = true
-				if !by.values.Null(int(at-1)) && (x.pruned == nil || !x.pruned.values.Null(int(at-1))) {
-					x.rows = append(x.rows, at-1)
-				}
-			}
-			slices.SortFunc(x.rows[from:], func(a, b int32) int {
-				return cmp.Or(by.compare(&by.values, int(a), &by.values, int(b)), cmp.Compare(a, b))
-			})
-			x.spans[head-1] = [2]int32{int32(from), int32(len(x.rows))}
 		}
+		slices.SortFunc(x.rows[from:], func(a, b int32) int {
+			return cmp.Or(by.compare(&by.values, int(a), &by.values, int(b)), cmp.Compare(a, b))
+		})
+		x.spans[head-1] = [2]int32{int32(from), int32(len(x.rows))}
 	}
 	sorted := by.values.Pick(x.rows)
 	for _, b := range x.searched {
@@ -143,24 +138,19 @@ func (x *rangeIndex) build(h *hashTable) {
 
 // evaluate computes the right operand for all rows of a table.
 func (b *rangeBound) evaluate(h *hashTable) error {
+	results := new(block.NewColumn(b.Right.Type())) // It is not reset, because the values refer to its strings.
 	if c, ok := b.Right.(*logical.Column); ok {
-		b.values = h.columns[c.Index]
-		return nil
-	}
-	results := &hashTable{}
-	used := logical.ColumnsOf(b.Right)
-	for rows := range slices.Chunk(eval.AllRows(h.rows), eval.RowsPerChunk) {
-		c := table.Chunk{Rows: len(rows), Columns: make([]table.Vector, len(h.columns))}
-		for _, j := range used {
-			c.Columns[j] = h.columns[j].Pick(rows)
+		results = &h.Columns[c.Index]
+	} else {
+		for _, c := range h.chunks(logical.ColumnsOf(b.Right)) {
+			v, err := b.right(c, nil)
+			if err != nil {
+				return err
+			}
+			results.Append(v, eval.Selection(c))
 		}
-		v, err := b.right(&c, nil)
-		if err != nil {
-			return err
-		}
-		results.add(&table.Chunk{Rows: c.Rows, Columns: []table.Vector{v.Pick(eval.Selection(&c))}})
 	}
-	b.values = results.concatenate(0, b.Right.Type().Kind.Store())
+	b.values = results.GatherFlat(new(block.Buffer), eval.AllRows(h.Len()))
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
@@ -49,9 +50,9 @@ func TestRangeIndex(t *testing.T) {
 		x := eval.Must(newRangeIndex(n))
 		tests = tests[:len(x.bounds)] // A second bound in the same direction on the same column is left to the predicate.
 
-		h := &hashTable{types: logical.ColumnTypes(input.Schema)}
-		h.add(right)
-		h.index([]int{0})
+		h := newHashTable(block.Layout{Types: logical.ColumnTypes(input.Schema), Key: []int{0}})
+		h.Append(right.Columns, eval.Selection(right))
+		h.index(0)
 		x.build(h)
 		var cursor tableCursor
 		cursor.attach(h)

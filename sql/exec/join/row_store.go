@@ -1,64 +1,56 @@
 package join
 
 import (
-	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/exec/base"
+	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/sql/exec/recordstore"
 	"github.com/weirflow/weir/sql/rowenc"
+	"github.com/weirflow/weir/table"
 )
 
-// rowStore holds the input of an operator that cannot process it yet. A job with checkpoints stores the records in an
-// input log and loads them when they are needed. Other jobs partition them at once.
-type rowStore struct {
-	log    *recordstore.InputLog
-	ports  [2]*recordstore.Partitions
-	memory [2]*mempool.Reservation
+// rowLog is an input log of chunks, which any subtask may replay. Its InputLog is nil in a job without checkpoints.
+type rowLog struct {
+	*recordstore.InputLog
+	types   []table.Type
+	encoder base.RecordEncoder
 }
 
-// open prepares the store. name describes the operator in memory reports.
-func (s *rowStore) open(ctx *operator.Context, checkpoints bool, name string) (err error) {
-	for port := range s.ports {
-		s.ports[port] = recordstore.NewPartitions(ctx, 0)
-		s.memory[port] = mempool.Reserve(ctx.Task.Context(), name, "")
-	}
-	s.log, err = recordstore.OpenInputLog(ctx, checkpoints)
-	return err
+func openRowLog(ctx *operator.Context, checkpoints bool, types []table.Type) (rowLog, error) {
+	log, err := recordstore.OpenInputLog(ctx, checkpoints)
+	return rowLog{InputLog: log, types: types, encoder: base.NewRecordEncoder(types, nil, base.MatchingKey)}, err
 }
 
-// add stores records. hashes is nil if the records do not belong to the subtask's key groups.
-func (s *rowStore) add(port int, records []rowenc.Encoded, hashes []flow.Hash) error {
-	if s.log != nil {
-		s.log.Append(port, records, hashes)
+func (l *rowLog) enabled() bool { return l.InputLog != nil }
+
+func (l *rowLog) add(c *table.Chunk) { l.Append(0, l.encoder.Encode(c, nil), nil) }
+
+// replay lends all rows to a function.
+func (l *rowLog) replay(to func(*table.Chunk) error) error {
+	if !l.enabled() {
 		return nil
 	}
-	return s.ports[port].AddAll(records, hashes, s.memory[port])
+	decoder := block.NewDecoder(l.types)
+	return l.Replay(func(_ int, records []rowenc.Encoded) error { return decoder.Records(records, to) })
 }
 
-// load moves the records of one key group from the log to the partitions.
-func (s *rowStore) load(group int) error {
-	defer s.log.ClearGroup(group)
-	return s.log.ReplayGroup(group, func(port int, records []rowenc.Encoded) error {
-		return s.ports[port].AddAll(records, nil, s.memory[port])
-	})
+// framer serialises chunks.
+type framer struct {
+	encoder *block.Encoder
+	buf     []byte
 }
 
-// drain passes all records of port 0 to a function, and removes them.
-func (s *rowStore) drain(task operator.Task, to func([]rowenc.Encoded) error) error {
-	defer s.reset()
-	defer s.log.Clear()
-	for i := range recordstore.PartitionCount {
-		if err := s.ports[0].Read(task.Context(), i, to); err != nil {
-			return err
-		}
-	}
-	return s.log.Replay(func(_ int, records []rowenc.Encoded) error { return to(records) })
+func newFramer(types []table.Type) framer { return framer{encoder: block.NewEncoder(types)} }
+
+// frames returns the selected rows as a string that may be retained.
+func (f *framer) frames(c *table.Chunk) string {
+	f.buf = f.encoder.Append(f.buf[:0], c.Columns, eval.Selection(c))
+	return string(f.buf)
 }
 
-// reset empties the partitions. It may be called before open.
-func (s *rowStore) reset() {
-	for port := range s.ports {
-		s.ports[port].Close()
-		s.memory[port].Free()
-	}
+// newQueue returns a queue for rows that must wait. name describes the operator in memory reports.
+func newQueue(ctx *operator.Context, name string) *block.Queue {
+	return block.NewQueue(spillDir(ctx), mempool.Reserve(ctx.Task.Context(), name, ""))
 }

@@ -32,11 +32,11 @@ func (all Stages) withValues(e logical.Expr) logical.Expr {
 			return e, false
 		}
 		result := all[c.Build].result()
-		if result == nil || result.table.rows == 0 {
+		if result == nil || result.values == nil {
 			return logical.NullOf(c.DataType), true
 		}
 		column := c.Args[0].(*logical.Const).Value.Integers[0]
-		return &logical.Const{Place: c.Place, Value: result.table.columns[column].First(1), DataType: c.DataType}, true
+		return &logical.Const{Place: c.Place, Value: result.values[column].First(1), DataType: c.DataType}, true
 	})
 }
 
@@ -50,6 +50,7 @@ func (all Stages) compilePredicate(e logical.Expr) (eval.Predicate, error) {
 		var p eval.Predicate
 		var err error
 		if c, ok := conjunct.(*logical.Call); ok && c.Name == logical.RuntimeFilter {
+			all[c.Build].filtered.Store(true)
 			p, err = newRuntimeFilter(c.Args, all[c.Build].result())
 		} else {
 			p, err = eval.CompilePredicate(conjunct)
@@ -90,12 +91,11 @@ const (
 
 // newRuntimeFilter returns a predicate that passes at least the rows whose key is in the build side.
 func newRuntimeFilter(key []logical.Expr, build *buildResult) (eval.Predicate, error) {
-	programs, err := eval.CompileAll(key)
-	if build == nil || build.table == nil {
+	programs, err := eval.CompileAllEncoded(key)
+	if build == nil || build.filter == nil {
 		return func(_ *table.Chunk, rows []int32) ([]int32, error) { return rows, nil }, err
 	}
-	var cursor tableCursor
-	cursor.attach(build.table)
+	selectRows := build.filter.selector()
 	vectors := make([]*table.Vector, len(programs))
 	var seen, passed, paused int
 	return func(c *table.Chunk, rows []int32) (_ []int32, err error) {
@@ -108,7 +108,7 @@ func newRuntimeFilter(key []logical.Expr, build *buildResult) (eval.Predicate, e
 				return nil, err
 			}
 		}
-		found, _ := cursor.find(vectors, rows, false)
+		found := selectRows(vectors, rows, c.Rows)
 		seen, passed = seen+len(rows), passed+len(found)
 		if seen >= filterSample {
 			if 4*passed > 3*seen {
@@ -125,13 +125,13 @@ func (all Stages) compile(n logical.Node) (eval.ChunkFunc, error) {
 	switch n := n.(type) {
 	case *logical.Filter:
 		predicate, err := all.compilePredicate(n.Predicate)
-		return eval.Filter(predicate), err
+		return eval.LendingFilter(predicate), err
 	case *logical.Project:
 		var items []logical.Item
 		for _, item := range n.Items {
 			items = append(items, logical.Item{Expr: all.withValues(item.Expr), Name: item.Name})
 		}
-		return eval.CompileProjection(items)
+		return eval.CompileLendingProjection(items)
 	}
 	return nil, fmt.Errorf("only filters and projections can read a build stage, not %s", n.Describe())
 }
@@ -153,6 +153,9 @@ func (s *stageMap) Open(ctx *operator.Context) error {
 }
 
 func (s *stageMap) Inlet(flow.Port) any { return s }
+
+// Borrows implements [base.Borrower].
+func (*stageMap) Borrows() bool { return true }
 
 func (s *stageMap) Receive(b *flow.Batch[table.Chunk]) (err error) {
 	if s.apply == nil {

@@ -47,19 +47,3 @@ func (f sideFilter) candidates(c *table.Chunk) []int32 {
 	}
 	return rows
 }
-
-// hideRejected sets the key of each row that cannot have a match to NULL, so that a hash table does not index it. The
-// chunk has no selection vector.
-func (f sideFilter) hideRejected(c *table.Chunk, key *table.Vector) {
-	if f.predicate == nil {
-		return
-	}
-	passed := f.candidates(c)
-	for row := range c.Rows {
-		if len(passed) > 0 && int(passed[0]) == row {
-			passed = passed[1:]
-		} else {
-			key.SetNull(row, c.Rows)
-		}
-	}
-}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/base/mempool"
-	"github.com/weirflow/weir/sql/exec/recordstore"
 	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/table"
 )
 
 // buildStage connects the tasks of one process to the hash table of a build stage.
@@ -30,7 +30,11 @@ import (
 //  4. A worker creates all operators of an attempt before it opens one, and closes all before the next attempt.
 type buildStage struct {
 	node *logical.HashBuild
-	mu   struct {
+	// joined has the columns that joins need, apart from the key, and filtered reports that the stage has a runtime filter.
+	// Both are complete when the graph has been built.
+	joined   []int
+	filtered atomic.Bool
+	mu       struct {
 		sync.Mutex
 		run     *buildRun // nil unless an operator is open
 		open    int
@@ -46,20 +50,21 @@ type buildRun struct {
 	wake     []func()
 }
 
-// buildResult is the output of a stage. It is immutable.
+// buildResult is the output of a stage. It is immutable until it is released, and only the tableBuilder changes then.
 type buildResult struct {
-	// table is nil if the rows did not fit in memory. They are then in spilled.
-	table   *hashTable
-	spilled *recordstore.Partitions
+	// The tableBuilder has the rows, unless the stage is only for runtime filters.
+	tableBuilder
+	// filter is nil if it is not needed, or if the keys did not fit in memory.
+	filter *keyFilter
+	// values is the row of a scalar subquery, or nil if it has none.
+	values []table.Vector
 	// checkpoint is the last checkpoint whose barrier reached a sender before the end of its input.
 	checkpoint flow.Epoch
-	memory     *mempool.Reservation
 }
 
 func (r *buildResult) release() {
 	if r != nil {
-		r.spilled.Close()
-		r.memory.Free()
+		r.tableBuilder.release()
 	}
 }
 

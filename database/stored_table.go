@@ -39,6 +39,15 @@ func (t *storedTable) Schema() table.Schema { return table.Schema{Columns: t.col
 // PrimaryKey implements [bind.PrimaryKeyTable].
 func (t *storedTable) PrimaryKey() []int { return t.primary }
 
+// EnforcedKey returns the key on which the optimizer may rely. A key can be used again after its row has expired, so a scan
+// that includes earlier rows has none.
+func (t *storedTable) EnforcedKey() []int {
+	if t.history != nil || t.past != nil {
+		return nil
+	}
+	return t.primary
+}
+
 // PaddedColumns implements [bind.PaddedTable].
 func (t *storedTable) PaddedColumns() []int { return t.padded }
 

@@ -59,6 +59,8 @@ func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Opti
 	if o.Rules.Now.IsZero() {
 		o.Rules.Now = time.Now()
 	}
+	rules := make([]optimize.Options, len(statements))
+	stable := o.Rules.Stable
 	for i, s := range statements {
 		if s.Configure != nil {
 			s.Configure(&o.Rules)
@@ -74,7 +76,15 @@ func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Opti
 		if sort, ok := n.(*logical.Sort); ok {
 			s.Sink.Order = sort.Keys
 		}
-		if n, err = optimize.Apply(n, o.Rules); err != nil {
+		outputs[i] = physical.Output{Node: n, Sink: s.Sink}
+		rules[i] = o.Rules
+		stable = stable || logical.HasUnboundedInput(n)
+	}
+	for i := range outputs {
+		rules[i].Stable = stable
+		rules[i].LastStage = o.Rules.LastStage
+		n, err := optimize.Apply(outputs[i].Node, rules[i])
+		if err != nil {
 			return nil, err
 		}
 		o.Rules.LastStage = max(o.Rules.LastStage, optimize.LastStage(n))
@@ -85,7 +95,7 @@ func Compile(ctx context.Context, c bind.Catalog, statements []Statement, o Opti
 			}
 			choices.Legacy = func(n logical.Node) string { return ids[n] }
 		}
-		outputs[i] = physical.Output{Node: n, Sink: s.Sink}
+		outputs[i].Node = n
 	}
 	return physical.Build(outputs, choices)
 }

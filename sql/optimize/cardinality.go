@@ -70,6 +70,16 @@ func (e estimate) distinct(key []logical.Expr) (float64, bool) {
 type estimator struct {
 	nodes  map[logical.Node]estimate
 	builds map[int]*logical.HashBuild
+	stable bool // see Options.Stable
+}
+
+// newEstimator returns an estimator for a plan that contains all build stages which it reads.
+func newEstimator(n logical.Node) *estimator {
+	s := &estimator{nodes: map[logical.Node]estimate{}, builds: map[int]*logical.HashBuild{}}
+	for _, build := range nodesOf[*logical.HashBuild](n) {
+		s.builds[build.Number] = build
+	}
+	return s
 }
 
 func (s *estimator) of(n logical.Node) estimate {
@@ -117,6 +127,53 @@ func (s *estimator) compute(n logical.Node) (e estimate) {
 		e.rows += in.rows
 		e.unfiltered += in.unfiltered
 		e.peak = max(e.peak, in.peak)
+	}
+	if s.stable {
+		return e
+	}
+	switch n := n.(type) {
+	case *logical.Union:
+		e.columns = s.unionColumns(n)
+	case *logical.Over:
+		e.columns = s.of(n.Input).columns
+	case *logical.Rank:
+		return rankEstimate(s.of(n.Input), n)
+	}
+	return e
+}
+
+// unionColumns assumes that the branches of a union have mostly the same values, unless their ranges differ.
+func (s *estimator) unionColumns(n *logical.Union) []columnEstimate {
+	columns := slices.Clone(s.of(n.Inputs[0]).columns)
+	for _, in := range n.Inputs[1:] {
+		others := s.of(in).columns
+		columns = columns[:min(len(columns), len(others))]
+		for i, a := range columns {
+			b := others[i]
+			c := columnEstimate{low: min(a.low, b.low), high: max(a.high, b.high), bounded: a.bounded && b.bounded}
+			switch {
+			case a.distinct == 0 || b.distinct == 0:
+			case c.bounded && a.low <= b.high && b.low <= a.high:
+				c.distinct = max(a.distinct, b.distinct)
+			default:
+				c.distinct = a.distinct + b.distinct
+			}
+			columns[i] = c
+		}
+	}
+	return columns
+}
+
+func rankEstimate(e estimate, n *logical.Rank) estimate {
+	var key []logical.Expr
+	for _, c := range n.Partition {
+		key = append(key, &logical.Column{Index: c})
+	}
+	if partitions, known := e.distinct(key); known && n.Limit > 0 {
+		e.rows = min(e.rows, partitions*float64(n.Limit))
+		if len(key) > 0 { // No partition is filtered out.
+			e.unfiltered = min(e.unfiltered, partitions*float64(n.Limit))
+		}
 	}
 	return e
 }
@@ -197,7 +254,7 @@ func (s *estimator) join(n *logical.Join) estimate {
 	switch n.Kind {
 	case logical.Semi:
 		if !n.Broadcast() { // Otherwise, its runtime filter is part of left.
-			e.rows *= matchRate(left, n.LeftKeys, right)
+			e.rows *= s.matchRate(left, n.LeftKeys, right)
 		}
 		return e
 	case logical.Anti:
@@ -215,6 +272,9 @@ func (s *estimator) join(n *logical.Join) estimate {
 		e.rows = e.unfiltered * left.selectivity()
 	case n.Kind == logical.Inner:
 		e.rows = e.unfiltered * left.selectivity() * right.selectivity()
+		if !s.stable {
+			e.rows = max(e.rows, left.rows*containedRate(left, n.LeftKeys, right), right.rows*containedRate(right, n.RightKeys, left))
+		}
 	case n.Kind == logical.Left:
 		e.rows = max(left.rows, left.selectivity()*right.rows)
 	default:
@@ -224,12 +284,35 @@ func (s *estimator) join(n *logical.Join) estimate {
 }
 
 // matchRate returns the share of the probe rows whose key occurs in the build side.
-func matchRate(probe estimate, key []logical.Expr, build estimate) float64 {
+func (s *estimator) matchRate(probe estimate, key []logical.Expr, build estimate) float64 {
 	rate := build.selectivity()
 	if distinct, known := probe.distinct(key); known && 10*build.unfiltered < distinct {
 		rate = build.rows / distinct
 	}
+	if !s.stable {
+		rate = max(rate, containedRate(probe, key, build))
+	}
 	return rate
+}
+
+// containedRate is the match rate if the probe side uses only a small range of the build side's keys, as sales use a few years
+// of a calendar, and the selected keys fit into that range. Queries usually ask for data that exists. Otherwise it is 0.
+func containedRate(probe estimate, key []logical.Expr, build estimate) float64 {
+	if len(key) != 1 {
+		return 0
+	}
+	c := probe.column(key[0])
+	keys := c.high - c.low + 1
+	if key[0].Type().Kind == table.Date {
+		keys = (c.high-c.low)/(24*60*60) + 1
+	}
+	isKey := func(k columnEstimate) bool {
+		return k.bounded && k.low <= c.low && c.high <= k.high && k.distinct >= 0.9*build.unfiltered
+	}
+	if !c.bounded || 4*keys > build.unfiltered || build.rows >= keys || !slices.ContainsFunc(build.columns, isKey) {
+		return 0
+	}
+	return build.rows / keys
 }
 
 func isCrossJoin(key []logical.Expr) bool { return len(logical.ColumnsUsed(key...)) == 0 }

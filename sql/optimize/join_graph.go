@@ -263,6 +263,9 @@ func (p *joinPlanner) innerJoins(n logical.Node, wanted []int) logical.Node {
 	g, columns := p.joinGraphOf(n)
 	g.filterInputs()
 	order := g.arrange()
+	if !p.stable && p.hasStages() {
+		g.reduceAcrossCycles(order[0])
+	}
 	for _, c := range wanted {
 		g.needed = logical.UnionOf(g.needed, logical.ColumnsOf(columns[c].Expr))
 	}
@@ -303,7 +306,7 @@ func (g *joinGraph) joinChildren(in *joinInput, order []*joinInput) *partialJoin
 	for c := in.From; c < in.To; c++ {
 		j.at[c] = c - in.From
 	}
-	rate := func(c *joinInput) float64 { return matchRate(in.size, j.remap(c.parentKey), g.of(c.side.plan)) }
+	rate := func(c *joinInput) float64 { return g.matchRate(in.size, j.remap(c.parentKey), g.of(c.side.plan)) }
 	slices.SortStableFunc(children, func(a, b *joinInput) int { return cmp.Compare(rate(a), rate(b)) })
 	var filters []logical.Expr
 	needed := logical.UnionOf(g.needed, logical.ColumnsUsed(in.key...))
@@ -314,6 +317,10 @@ func (g *joinGraph) joinChildren(in *joinInput, order []*joinInput) *partialJoin
 		}
 	}
 	filters = append(filters, g.siblingFilters(in, order, j)...)
+	if !g.stable { // A filter on one column is far cheaper, and can skip row groups.
+		single, several := partition(filters, func(e logical.Expr) bool { return len(logical.ColumnsOf(e)) == 1 })
+		filters = slices.Concat(single, several)
+	}
 	var wanted []int
 	for _, c := range needed {
 		if at, ok := j.at[c]; ok {
@@ -337,7 +344,7 @@ func (g *joinGraph) siblingFilters(in *joinInput, order []*joinInput, j *partial
 		if s.parent != in.parent || s.side.build == nil {
 			continue
 		}
-		if key := equatedColumns(s.parentKey, in.parentKey, in.key); key != nil && matchRate(in.size, j.remap(key), g.of(s.side.plan)) < 0.5 {
+		if key := equatedColumns(s.parentKey, in.parentKey, in.key); key != nil && g.matchRate(in.size, j.remap(key), g.of(s.side.plan)) < 0.5 {
 			filters = append(filters, s.side.runtimeFilter(j.remap(key)))
 		}
 	}

@@ -26,7 +26,8 @@ func orderJoins(n logical.Node, o *Options) (logical.Node, error) {
 		return n, nil
 	}
 	p := &joinPlanner{broadcastBytes: float64(cmp.Or(o.BroadcastBytes, DefaultBroadcastBytes)), last: o.LastStage,
-		numbers: map[string]int{}, estimator: estimator{nodes: map[logical.Node]estimate{}, builds: map[int]*logical.HashBuild{}}}
+		numbers: map[string]int{}, estimator: newEstimator(n)}
+	p.stable = o.Stable
 	n = markSharedResults(pruned(n)) // Pruning copies the nodes that the planner modifies.
 	if p.hasStages() {
 		n = p.scalarSubqueries(n)
@@ -64,7 +65,7 @@ func LastStage(n logical.Node) (last int) {
 }
 
 type joinPlanner struct {
-	estimator
+	*estimator
 	broadcastBytes float64
 	last           int            // the number of the latest stage
 	numbers        map[string]int // of the stages, by their description
@@ -164,6 +165,9 @@ func (p *joinPlanner) reducesRight(j *logical.Join) bool {
 		return false
 	}
 	left, right := p.of(j.Left), p.of(j.Right)
+	if !p.stable && right.unfiltered < manyRows && left.unfiltered >= manyRows && isFilteredScan(j.Right) {
+		return false // There is little to save, and much to buffer if the estimate is wrong.
+	}
 	if distinct, known := right.distinct(j.RightKeys); known && left.rows >= 0.75*distinct {
 		return false
 	}

@@ -1,6 +1,7 @@
 package optimize
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -19,9 +20,9 @@ var (
 )
 
 // worthPreaggregating reports whether there are many sets, or several of which one has all keys anyway.
-func worthPreaggregating(n *logical.Expand) bool {
+func worthPreaggregating(n *logical.Expand, o *Options) bool {
 	hasFinest := slices.ContainsFunc(n.Sets, func(set []int) bool { return len(set) >= len(n.Keys) })
-	return len(n.Keys) > 0 && (len(n.Sets) >= minPreaggregatedSets || len(n.Sets) > 1 && hasFinest)
+	return len(n.Keys) > 0 && (len(n.Sets) >= minPreaggregatedSets || len(n.Sets) > 1 && hasFinest && !o.Stable)
 }
 
 // preaggregateSets groups the bounded input of grouping sets by all of their keys first, so that each set aggregates these
@@ -33,7 +34,7 @@ func preaggregateSets(n logical.Node, o *Options) logical.Node {
 		return n
 	}
 	sets, ok := a.Input.(*logical.Expand)
-	if !ok || !worthPreaggregating(sets) || len(a.Keys) != len(sets.Keys)+1 || logical.HasUnboundedInput(sets) {
+	if !ok || !worthPreaggregating(sets, o) || len(a.Keys) != len(sets.Keys)+1 || logical.HasUnboundedInput(sets) {
 		return n
 	}
 	finest := &logical.Aggregate{Place: a.Place, Input: sets.Input, Keys: sets.Keys}
@@ -50,19 +51,29 @@ func preaggregateSets(n logical.Node, o *Options) logical.Node {
 	width := len(finest.Columns())
 	final := &logical.Aggregate{Place: a.Place, Input: &expand, Keys: columns[width : width+len(a.Keys)]}
 	for i, part := range finest.Aggregates { // The seed row of an empty set has only NULLs, which all of these ignore.
-		merge := &logical.AggregateCall{Place: part.Place, Name: part.Name, Arg: columns[len(sets.Keys)+i].Expr, DataType: part.DataType}
-		if part.Name == "count" {
-			merge.Name = "sum"
-		} else if name, ok := strings.CutSuffix(part.Name, accumulator.StateSuffix); ok {
-			merge.Name = name + accumulator.MergeSuffix
-			merge.DataType = table.Float64.Of()
-		}
-		final.Aggregates = append(final.Aggregates, merge)
+		final.Aggregates = append(final.Aggregates, mergingCall(part, columns[len(sets.Keys)+i].Expr))
 	}
+	return finishedAggregates(final, a.Aggregates)
+}
+
+// mergingCall returns the aggregate that combines the results of a partial aggregate.
+func mergingCall(part *logical.AggregateCall, results logical.Expr) *logical.AggregateCall {
+	merge := &logical.AggregateCall{Place: part.Place, Name: part.Name, Arg: results, DataType: part.DataType}
+	if part.Name == "count" {
+		merge.Name = "sum"
+	} else if name, ok := strings.CutSuffix(part.Name, accumulator.StateSuffix); ok {
+		merge.Name = name + accumulator.MergeSuffix
+		merge.DataType = table.Float64.Of()
+	}
+	return merge
+}
+
+// finishedAggregates returns the keys and some calls, given the aggregation that merges their partial aggregates in order.
+func finishedAggregates(final *logical.Aggregate, calls []*logical.AggregateCall) logical.Node {
 	merged := logical.Identity(final.Columns())
-	out := &logical.Project{Input: final, Items: slices.Clone(merged[:len(a.Keys)])}
-	merged = merged[len(a.Keys):]
-	for _, call := range a.Aggregates {
+	out := &logical.Project{Input: final, Items: slices.Clone(merged[:len(final.Keys)])}
+	merged = merged[len(final.Keys):]
+	for _, call := range calls {
 		result := merged[0].Expr
 		merged = merged[1:]
 		switch call.Name {
@@ -76,6 +87,11 @@ func preaggregateSets(n logical.Node, o *Options) logical.Node {
 		out.Items = append(out.Items, logical.Item{Expr: result, Name: call.Name})
 	}
 	return out
+}
+
+// resultParts is partialAggregates for any input, without the aggregates that return accumulators.
+func resultParts(call *logical.AggregateCall) []*logical.AggregateCall {
+	return partialAggregates(call, math.MaxInt, &Options{NoStateAggregates: true})
 }
 
 // partialAggregates returns the aggregates of the first width columns from which a call can be computed for a union of groups,
@@ -96,6 +112,8 @@ func partialAggregates(call *logical.AggregateCall, width int, o *Options) []*lo
 		count := part
 		part.Name, count.Name, count.DataType = "sum", "count", table.Int64.Of()
 		return []*logical.AggregateCall{&part, &count}
+	case o.Stable && (strings.HasPrefix(call.Name, "bit_") || slices.Contains(mergedByState, call.Name)):
+		return nil
 	case call.Name == "sum" && kind != table.Float32, slices.Contains(mergedByResult, call.Name):
 		return []*logical.AggregateCall{&part}
 	case slices.Contains(mergedByState, call.Name) && !o.NoStateAggregates:

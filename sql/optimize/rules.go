@@ -1,6 +1,7 @@
 package optimize
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weirflow/weir/sql/logical"
@@ -18,6 +19,11 @@ type Options struct {
 	Conservative bool
 	// NoStateAggregates avoids the aggregates that return or merge accumulators, which release 0.3.0 cannot run.
 	NoStateAggregates bool
+	// Stable skips the batch rules and their estimates, so that plans are those of release 0.3.0. It is set for all statements
+	// of streaming jobs and for views, whose state depends on their plans.
+	Stable bool
+	// Without names a rule that is skipped, for tests.
+	Without string
 	// Revision0 selects revision 0 of the SQL semantics, in which the time zone applies to fewer expressions.
 	Revision0 bool
 	// Now is the value of now() in a bounded query. Default: the current time.
@@ -54,6 +60,7 @@ type flags uint8
 const (
 	required flags = 1 << iota // the rule gives a query its meaning, or makes it executable
 	version1                   // see Options.Version1
+	batch                      // see Options.Stable; such a rule never sees unbounded input or a volatile expression
 )
 
 // rules are applied once each, in this order. Each has a file of its name.
@@ -86,8 +93,24 @@ var rules = []rule{
 	// These rules change only plans with bounded input.
 	{"empty_branches", infallible(removeEmptyBranches), 0},
 	{"null_safe_keys", infallible(addNullSafeKeys), 0},
+	{"partition_predicates", infallible(pushPartitionPredicates), batch},
+	{"anti_joins", forEach(findAntiJoin), batch},
+	{"redundant_distinct", infallible(removeRedundantDistinct), batch},
+	{"merge_scans", infallible(mergeScans), batch},
+	{"share_sums", forEach(shareSums), batch},
+	{"dependent_keys", forEach(dropDependentKeys), batch},
+	{"preaggregate_outer", infallible(preaggregateOuter), batch},
+	{"late_materialization", infallible(materializeLate), batch},
+	{"prune_columns", infallible(pruned), batch},
 	{"order_joins", orderJoins, 0},
+	{"partition_predicates", infallible(pushPartitionPredicates), batch}, // for runtime filters
+	{"cyclic_joins", extendJoinKeys, batch},
+	{"preaggregate_joins", infallible(preaggregateJoins), batch},
+	{"reduce_builds", reduceBuilds, batch},
+	{"reduce_set_operations", reduceSetOperations, batch},
 	{"range_joins", infallible(addRangeJoins), 0},
+	{"common_subexpressions", forEach(hoistCommonSubexpressions), batch},
+	{"cascade_rollups", infallible(cascadeRollups), batch},
 
 	{"push_into_scan", infallible(pushIntoScan), 0}, // must be last
 }
@@ -97,11 +120,28 @@ func infallible(f func(logical.Node) logical.Node) func(logical.Node, *Options) 
 	return func(n logical.Node, _ *Options) (logical.Node, error) { return f(n), nil }
 }
 
+// forEach adapts a rule that rewrites each node of one type.
+func forEach[N logical.Node](f func(N) logical.Node) func(logical.Node, *Options) (logical.Node, error) {
+	return infallible(func(n logical.Node) logical.Node { return rewriteNodes(n, f) })
+}
+
+// admitsBatchRules reports whether a plan is bounded and has no volatile expression. The references to a CTE with one must
+// stay equal, to see the same values.
+func admitsBatchRules(n logical.Node) bool {
+	admits := !logical.HasUnboundedInput(n)
+	eachExpr(n, func(e logical.Expr) { admits = admits && !logical.Volatile(e) })
+	return admits
+}
+
 // Apply applies the rules to the plan of a whole query. The caller must not use n afterwards.
 func Apply(n logical.Node, o Options) (_ logical.Node, err error) {
-	for _, r := range rules {
+	firstBatchRule := slices.IndexFunc(rules, func(r rule) bool { return r.flags&batch != 0 })
+	for i, r := range rules {
+		if i == firstBatchRule { // By now, now() is a constant.
+			o.Stable = o.Stable || !admitsBatchRules(n)
+		}
 		if o.RequiredOnly && r.flags&required == 0 || o.Version1 && r.flags&version1 == 0 ||
-			o.Conservative && r.flags&(required|version1) == 0 {
+			o.Conservative && r.flags&(required|version1) == 0 || o.Stable && r.flags&batch != 0 || r.name == o.Without {
 			continue
 		}
 		if n, err = r.apply(n, &o); err != nil {

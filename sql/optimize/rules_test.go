@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,6 +41,11 @@ func (t goldenTable) Statistics(columns ...string) table.Statistics {
 	return s
 }
 
+// keyedGolden is the table "keyed", in which k is unique.
+type keyedGolden struct{ goldenTable }
+
+func (keyedGolden) EnforcedKey() []int { return []int{0} }
+
 func (goldenTable) Supports(table.Predicate) table.Support { return table.Inexact }
 
 func (t goldenTable) Schema() table.Schema {
@@ -52,6 +58,9 @@ func (t goldenTable) Schema() table.Schema {
 }
 
 func (anyTable) Table(_ context.Context, name []string) (logical.Table, error) {
+	if name[0] == "keyed" {
+		return keyedGolden{}, nil
+	}
 	return goldenTable{strings.HasPrefix(name[0], "stream"), map[string]int64{"small": 1000, "large": 1e6, "huge": 1e10}[name[0]]}, nil
 }
 
@@ -62,7 +71,7 @@ func (anyTable) Files(context.Context, string, map[string]table.Kind) (logical.T
 func (anyTable) View([]string) *parse.CreateView { return nil }
 
 // TestRules runs testdata/RULE for each rule. A case shows the plan after the first application of the rule, or says
-// that the rule did not change it.
+// that the rule did not change it or was skipped.
 func TestRules(t *testing.T) {
 	for _, r := range rules {
 		if _, err := os.Stat(filepath.Join("testdata", r.name)); err != nil {
@@ -99,6 +108,8 @@ func TestRules(t *testing.T) {
 				}})
 			if result == "" && err != nil {
 				return "error: " + err.Error()
+			} else if result == "" && slices.ContainsFunc(rules, func(r rule) bool { return r.name == filepath.Base(path) && r.flags&batch != 0 }) {
+				return "skipped\n"
 			} else if result == "" {
 				t.Fatalf("there is no rule named %s", filepath.Base(path))
 			}

@@ -73,7 +73,7 @@ func (s *estimator) selectivity(in estimate, predicate logical.Expr) float64 {
 	}
 	switch c.Name {
 	case logical.RuntimeFilter:
-		return matchRate(in, c.Args, s.of(s.builds[c.Build].Input))
+		return s.matchRate(in, c.Args, s.of(s.builds[c.Build].Input))
 	case "and":
 		return s.filter(in, logical.Conjuncts(c)).rows / in.rows
 	case "or":

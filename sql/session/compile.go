@@ -17,6 +17,7 @@ import (
 // compile is the session's only call of the compiler.
 func (n *Session) compile(ctx context.Context, statements []compile.Statement, o compile.Options) (*physical.Plan, error) {
 	o.Rules.RequiredOnly = n.testing.plain
+	o.Rules.Without = n.testing.without
 	o.Rules.Revision0 = n.Revision0()
 	o.Rules.Now = n.Now
 	o.Rules.BroadcastBytes = cmp.Or(o.Rules.BroadcastBytes, n.testing.broadcast, n.broadcastLimit())

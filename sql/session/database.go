@@ -172,6 +172,7 @@ func (n *Session) materializationSQL(ctx context.Context, all []MaterializedQuer
 	return jobSQL{n, n.digest(texts...), func(o compile.Options) (*physical.Plan, error) {
 		defer func(own bool) { n.revision0 = own }(n.revision0)
 		defer n.UseDateOrder(n.DateOrder().String())
+		o.Rules.Stable = true
 		o.Rules.BroadcastBytes = -1 // A flush barrier does not wait for build stages.
 		return n.compile(ctx, statements, o)
 	}}

@@ -41,7 +41,8 @@ type Session struct {
 		endless   bool // treat files as unbounded
 		live      bool // treat the tables of connectors as unbounded
 		node      host.Options
-		broadcast int64 // see optimize.Options.BroadcastBytes
+		broadcast int64  // see optimize.Options.BroadcastBytes
+		without   string // see optimize.Options.Without
 		// compiled, if set, returns the plan to use instead of a compiled one.
 		compiled func(context.Context, *Session, *physical.Plan) (*physical.Plan, error)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/sql/catalog"
 	"github.com/weirflow/weir/sql/compile"
 	"github.com/weirflow/weir/sql/evolve"
+	"github.com/weirflow/weir/sql/optimize"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/sql/physical"
 	"github.com/weirflow/weir/sql/session/host"
@@ -118,6 +119,9 @@ func (q jobSQL) edit(ctx context.Context, stored *version, o evolve.Options) (*v
 	v := &version{Query: q.query()}
 	v.Generation = o.Generation
 	result := evolve.Reconcile(stored.plan, next, o)
+	if result.Losses() > 0 && !next.Unbounded() { // The stored plan may have been made without the batch rules.
+		result = cmp.Or(q.better(result, stored, compile.Options{Rules: optimize.Options{Stable: true}}, o), result)
+	}
 	// Sharing more lets a new consumer use a stored operator, and sharing less keeps it from widening one.
 	for _, sharing := range []physical.Sharing{physical.ShareEqual, physical.ShareNothing} {
 		if result.Losses() > 0 {

@@ -22,13 +22,18 @@ const (
 func (a *arena) append(texts []string) {
 	places := extend(&a.places, len(texts))
 	for i, s := range texts {
-		if a.used == 0 || a.end+len(s) > len(a.pages[a.used-1]) {
-			a.turnPage(len(s))
-		}
-		places[i] = uint64(a.used-1)<<32 | uint64(a.end)
-		a.end += copy(a.pages[a.used-1][a.end:], s)
+		places[i] = a.store(s)
 		a.bytes += int64(len(s))
 	}
+}
+
+func (a *arena) store(s string) (place uint64) {
+	if a.used == 0 || a.end+len(s) > len(a.pages[a.used-1]) {
+		a.turnPage(len(s))
+	}
+	place = uint64(a.used-1)<<32 | uint64(a.end)
+	a.end += copy(a.pages[a.used-1][a.end:], s)
+	return place
 }
 
 func (a *arena) turnPage(need int) {

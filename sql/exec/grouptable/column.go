@@ -31,7 +31,8 @@ type Column struct {
 	arena *arena
 	texts []string
 
-	entries []int32
+	entries []int32  // the dictionary codes of the rows that were appended last
+	memo    textMemo // used only by the columns of a Hasher
 	nulls   []bool
 	buffer  *vector.Buffer // nil until a vector needs one
 	result  table.Vector
@@ -233,7 +234,7 @@ func (c *Column) appendNulls(have int, nulls []bool, rows []int32) {
 	}
 }
 
-// appendView adds some rows, in ascending order, of a column that does not copy its strings.
+// appendView adds some rows, in ascending order, of a probe to a key column.
 func (c *Column) appendView(from *Column, rows []int32) {
 	have := c.len()
 	for i := range c.planes {
@@ -244,8 +245,7 @@ func (c *Column) appendView(from *Column, rows []int32) {
 		}
 	}
 	if c.store == table.InTexts {
-		gather(c.extendTexts(len(rows)), from.texts, rows)
-		c.retainTexts()
+		c.arena.appendRows(from, rows)
 	}
 }
 

@@ -35,6 +35,11 @@ func NewHasher(types []table.Type) *Hasher { return &Hasher{keys: NewViews(types
 func (h *Hasher) Hash(keys []*table.Vector, rows []int32) []uint64 {
 	h.keys.Reset()
 	h.keys.Append(keys, rows)
+	for j, c := range h.keys.All {
+		if c.store == table.InTexts {
+			c.memo.use(keys[j].Form.Dictionary, len(rows))
+		}
+	}
 	h.hashRange(resize(&h.hashes, len(rows)), &h.keys, 0)
 	return h.hashes
 }
@@ -66,9 +71,7 @@ func (h *Hasher) wordsOf(c *Column, from, n int) []int64 {
 			words[k] = int64(xxh3.HashString(c.arrayKey(from + k)))
 		}
 	case c.store == table.InTexts:
-		for k := range words {
-			words[k] = int64(xxh3.HashString(c.text(from + k)))
-		}
+		c.textWords(words, from)
 	case c.store == table.InFloats:
 		for k, x := range values {
 			words[k] = floatWord(x)
@@ -150,15 +153,7 @@ func (c *Column) matches(probe *Column, ids []int32) bool {
 			return false
 		}
 	}
-	if c.arena != nil {
-		c.arena.warm(ids)
-	}
-	for k, s := range probe.texts {
-		if s != c.arena.text(int(ids[k]), int64(len(s))) {
-			return false
-		}
-	}
-	return true
+	return c.arena == nil || c.arena.matches(probe, ids)
 }
 
 // equal reports whether row i is not distinct from row k of another column.

@@ -53,13 +53,16 @@ func (t *Table) Len() int { return t.groups }
 // Size returns the number of bytes that the present groups need.
 func (t *Table) Size() int64 { return t.keys.size() + int64(t.groups)*(8+4*(slotsPerGroup+1)) }
 
-// Reset removes all groups, and keeps the memory. It takes constant time.
+// Reset removes all groups, and keeps the memory. Its cost does not depend on that memory.
 func (t *Table) Reset() {
 	if t.groups == 0 {
 		return
 	}
 	t.keys.Reset()
 	t.probe.keys.Reset()
+	for _, c := range t.probe.keys.All {
+		c.memo.use(nil, 0)
+	}
 	t.direct.reset()
 	t.expected = t.groups
 	t.groups = 0

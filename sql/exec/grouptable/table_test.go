@@ -163,6 +163,26 @@ func TestCollidingHashes(t *testing.T) {
 	}
 }
 
+// TestCollidingStrings pairs strings of one length with integers that make the hashes of the keys equal.
+func TestCollidingStrings(t *testing.T) {
+	flat := table.Vector{Texts: []string{"ab", "cd", "ab", "cd"}}
+	rows := []int32{0, 1, 2, 3}
+	types := []table.Type{table.Text.Of(), table.Int64.Of()}
+	var integers table.Vector
+	for _, h := range NewHasher(types[:1]).Hash([]*table.Vector{&flat}, rows) {
+		integers.Integers = append(integers.Integers, int64(h))
+	}
+	for _, texts := range []table.Vector{flat, vector.Coded(vector.NewDictionary(flat, 4), []int32{0, 1, 2, 1}, nil)} {
+		groups := New(types)
+		for range 2 {
+			ids := groups.Find([]*table.Vector{&texts, &integers}, rows, nil)
+			if h := groups.Hashes(); !slices.Equal(ids, []int32{0, 1, 0, 1}) || h[0] != h[1] {
+				t.Errorf("the ids are %v, and their hashes %x", ids, h)
+			}
+		}
+	}
+}
+
 // TestStoredFormat pins the hashes and the sections, which checkpoints depend on.
 func TestStoredFormat(t *testing.T) {
 	groups := New(testTypes)

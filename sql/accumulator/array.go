@@ -55,6 +55,8 @@ func newArray(f *eval.AggregateFunction, o *Options) array {
 		a = &variances{}
 	case "corr", "covar_samp", "covar_pop":
 		a = &covariances{}
+	case "approx_percentile":
+		a = &sketches{}
 	case "any_value", "arg_min", "arg_max", "first_value", "last_value", "single":
 		a = newExtremeRows(f.AggregateCall)
 	default:

@@ -11,13 +11,14 @@
 //	variances, standard deviations, covariances     variances, covariances       moments.go
 //	any_value, arg_min, first_value, …              extremeRows                  extreme_row.go
 //	percentiles, mode, string_agg, array_agg, …     collection                   collection*.go
-//	approx_percentile, user-defined and the rest    partials                     partials.go
+//	approx_percentile                               sketches                     sketch.go
+//	user-defined and rare aggregates                partials                     partials.go
 //
 // Invariants:
 //
 //  1. An array gives the result that [eval.AggregateFunction] gives for the same rows in the same order, including the
 //     scale of a decimal and the rounding of a float.
-//  2. Only the fallback, partials, has pointers for each group.
+//  2. Only the arrays in partials.go have pointers for each group.
 //  3. Input vectors may be lent and encoded, and are never retained. Returned vectors, including their strings, are
 //     valid until the next call.
 //

@@ -25,10 +25,11 @@ type extremeRows struct {
 	best    textCells
 	highest []uint64 // empty without an order
 
-	some     selection
-	scores   []uint64
-	key, buf []byte
-	unpacker unpacker
+	some       selection
+	scores     []uint64
+	contenders []int32
+	key, buf   []byte
+	unpacker   unpacker
 }
 
 func newExtremeRows(a *logical.AggregateCall) *extremeRows {
@@ -90,10 +91,17 @@ func (a *extremeRows) updateInOrder(args []*table.Vector, s *selection) {
 	for i, id := range s.ids {
 		highest[id] = max(highest[id], scores[i])
 	}
+	contenders := reuse(&a.contenders, len(s.ids))
+	n := 0
 	for i, id := range s.ids {
-		if scores[i] != highest[id] {
-			continue
+		contenders[n] = int32(i)
+		n += function.Bit(scores[i] == highest[id])
+	}
+	for k, i := range contenders[:n] {
+		if k%prefetchedCells == 0 {
+			a.best.prefetch(s.ids, contenders[k:min(k+prefetchedCells, n)])
 		}
+		id := s.ids[i]
 		a.key = appendSortKey(a.key[:0], a.order, args, int(s.rows[i]))
 		if key, row := a.get(id); row == "" || (rowenc.Lent(a.key) < key) != a.last {
 			a.set(id, args, s.rows[i])

@@ -10,7 +10,8 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// partials is the array of the aggregates that have no typed one. Its state is the encoding of an [eval.Partial].
+// partials is the array of the aggregates that have no typed one. These are user-defined aggregates, those of intervals
+// and arrays, retracted decimals, and collections that are sent as records. Its state is the encoding of an [eval.Partial].
 type partials struct {
 	counts
 	function   *eval.AggregateFunction
@@ -41,15 +42,12 @@ func (a *partials) bytes() int64 {
 	return 2*a.counts.bytes() + int64(len(a.groups))*int64(unsafe.Sizeof(eval.Partial{})) + a.referred
 }
 
-// sketchValueBytes is the size of a value that approx_percentile has not yet put in a bucket.
-const sketchValueBytes = 40
-
 // measure updates the sizes and row counts of some groups.
 func (a *partials) measure(ids []int32) {
 	countsBytes := Collects(a.function.AggregateCall)
 	for _, id := range ids {
 		p := &a.groups[id]
-		size := int64(len(p.Text) + sketchValueBytes*len(p.Values))
+		size := int64(len(p.Text))
 		if countsBytes {
 			size = int64(p.Number.Low)
 		}

@@ -150,9 +150,12 @@ func (g generator) calls() []*logical.AggregateCall {
 		ArgTypes: packedTypes, DataType: table.Int64.Of()}, 1)
 	negated := plain("bool_or", table.Bool, table.Bool)
 	negated.Arg = &logical.Call{Name: "not", Args: []logical.Expr{negated.Arg}, DataType: negated.DataType}
+	sketch := g.ordered(packed("approx_percentile", table.Float64, table.Float64, table.Float64), 1)
+	sketch.Arg.(*logical.Call).Args[0] = &logical.Const{DataType: sketch.DataType, Value: table.Vector{Floats: []float64{0.01}}}
+	sketch.DirectArg = g.percentile("", table.Float64).DirectArg
 	picks := []string{"any_value", "first_value", "last_value"}
 	calls := pick(g.Rand, g.sums(), g.sums(), g.collecting(),
-		[]*logical.AggregateCall{plain("min", k, k), plain("max", k, k), plain("bool_and", table.Bool, table.Bool), negated,
+		[]*logical.AggregateCall{plain("min", k, k), plain("max", k, k), plain("bool_and", table.Bool, table.Bool), negated, sketch,
 			plain(pick(g.Rand, "bit_and", "bit_or", "bit_xor"), table.Int64, table.Int64),
 			plain(pick(g.Rand, "var_samp", "stddev_pop"), table.Float64, table.Float64),
 			packed(pick(g.Rand, "corr", "covar_samp"), table.Float64, table.Float64, table.Float64)},
@@ -264,7 +267,7 @@ func show(a *logical.AggregateCall, v *table.Vector, i int) string {
 	switch {
 	case v.Null(i):
 		return "no value"
-	case a.Name == "percentile_disc": // It may return any of several equal values.
+	case a.Name == "percentile_disc" || a.Name == "approx_percentile": // They may return any of several equal values.
 		return string(rowenc.AppendKey(nil, a.DataType, &one, 0))
 	}
 	return one.Text(a.DataType, 0)

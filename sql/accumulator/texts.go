@@ -3,6 +3,7 @@ package accumulator
 import (
 	"unsafe"
 
+	"github.com/weirflow/weir/internal/base/prefetch"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
@@ -51,6 +52,22 @@ func (t *textCells) get(id int32) string {
 		return ""
 	}
 	return rowenc.Lent(t.pages[c.page][c.offset : c.offset+c.length])
+}
+
+// prefetchedCells is the number of strings whose cache misses overlap.
+const prefetchedCells = 32
+
+// prefetch requests the strings of the groups at some positions of ids.
+func (t *textCells) prefetch(ids, positions []int32) {
+	if t.used < maxTextPage {
+		return
+	}
+	var lines [prefetchedCells]unsafe.Pointer
+	for k, i := range positions {
+		c := &t.cells[ids[i]]
+		lines[k] = unsafe.Add(unsafe.Pointer(unsafe.SliceData(t.pages[c.page])), c.offset)
+	}
+	prefetch.Lines(&lines[0], len(positions))
 }
 
 func (t *textCells) set(id int32, s string) {

@@ -7,58 +7,92 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/sql/logical"
+	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
 )
 
-// bucket counts the numbers that are rounded to one value.
-type bucket struct {
-	value float64
-	count int64
+// Bucket counts the numbers that are rounded to one value.
+type Bucket struct {
+	Value float64
+	Count int64
 }
 
 const bucketBytes = 16
 
-// roundToBucket returns the middle of the logarithmic bucket that contains x, which is within a relative error of x.
-func roundToBucket(x, relativeError float64) float64 {
-	growth := (1 + relativeError) / (1 - relativeError)
-	middle := math.Pow(growth, math.Ceil(math.Log(math.Abs(x))/math.Log(growth))) * (2 / (1 + growth))
-	if math.IsInf(middle, 0) || x == 0 {
+// BucketRounder rounds numbers to logarithmic buckets. The zero value is ready to use.
+type BucketRounder struct {
+	relativeError, growth, logGrowth float64
+	// middles caches the middles of buckets by their exponents.
+	middles *[cachedMiddles]bucketMiddle
+}
+
+type bucketMiddle struct{ exponent, value float64 }
+
+const cachedMiddles = 1024
+
+// Round returns the middle of the bucket that contains x, which is within a relative error of x.
+func (r *BucketRounder) Round(x, relativeError float64) float64 {
+	if r.middles == nil || r.relativeError != relativeError {
+		growth := (1 + relativeError) / (1 - relativeError)
+		*r = BucketRounder{relativeError, growth, math.Log(growth), new([cachedMiddles]bucketMiddle)}
+	}
+	exponent := math.Ceil(math.Log(math.Abs(x)) / r.logGrowth)
+	middle := &r.middles[uint64(int64(exponent))%cachedMiddles]
+	if middle.exponent != exponent || middle.value == 0 {
+		*middle = bucketMiddle{exponent, math.Pow(r.growth, exponent) * (2 / (1 + r.growth))}
+	}
+	if math.IsInf(middle.value, 0) || x == 0 {
 		return x
 	}
-	return math.Copysign(middle, x)
+	return math.Copysign(middle.value, x)
+}
+
+// AppendBuckets appends the buckets of a partial, and one for each of its values.
+func (r *BucketRounder) AppendBuckets(all []Bucket, p *Partial) []Bucket {
+	for text := p.Text; len(text) >= bucketBytes; text = text[bucketBytes:] {
+		value, count := rowenc.CutFloat(text)
+		all = append(all, Bucket{value, int64(binary.LittleEndian.Uint64([]byte(count[:8])))})
+	}
+	for _, row := range p.Values {
+		relativeError, rest := rowenc.CutFloat(row[1:])
+		x, _ := rowenc.CutFloat(rest[1:])
+		all = append(all, Bucket{r.Round(x, relativeError), 1})
+	}
+	return all
 }
 
 // compareBuckets sorts NaN last, as SQL does.
-func compareBuckets(a, b bucket) int { return cmp.Compare(-b.value, -a.value) }
+func compareBuckets(a, b Bucket) int { return cmp.Compare(-b.Value, -a.Value) }
+
+// EncodeBuckets sorts and merges buckets in place, and appends them as the Text of a partial.
+func EncodeBuckets(b []byte, all []Bucket) []byte {
+	slices.SortFunc(all, compareBuckets)
+	for i := range all {
+		if i+1 < len(all) && compareBuckets(all[i], all[i+1]) == 0 {
+			all[i+1].Count += all[i].Count
+		} else {
+			b = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, math.Float64bits(all[i].Value)), uint64(all[i].Count))
+		}
+	}
+	return b
+}
 
 // sketch implements approx_percentile with the buckets of DDSketch (Masson, Rim and Lee, 2019). Its argument packs the relative error
 // and the number. A partial has the sorted buckets in Text, and in Values the rows that are not in them yet, which saves a copy of
 // Text for each row.
 func sketch(a *logical.AggregateCall) *ownKernel {
 	decoder := newArgumentDecoder(a)
-	buckets := func(partials ...*Partial) (all []bucket) {
+	var rounder BucketRounder
+	var scratch []Bucket
+	buckets := func(partials ...*Partial) []Bucket {
+		scratch = scratch[:0]
 		for _, p := range partials {
-			for b := []byte(p.Text); len(b) >= bucketBytes; b = b[bucketBytes:] {
-				all = append(all, bucket{math.Float64frombits(binary.LittleEndian.Uint64(b)), int64(binary.LittleEndian.Uint64(b[8:]))})
-			}
-			c := decoder.read(p.Values...)
-			for i := range c.Rows {
-				all = append(all, bucket{roundToBucket(c.Columns[1].Floats[i], c.Columns[0].Floats[i]), 1})
-			}
+			scratch = rounder.AppendBuckets(scratch, p)
 		}
-		slices.SortFunc(all, compareBuckets)
-		return all
+		return scratch
 	}
-	store := func(p *Partial, all []bucket) {
-		var b []byte
-		for i := range all {
-			if i+1 < len(all) && compareBuckets(all[i], all[i+1]) == 0 {
-				all[i+1].count += all[i].count
-			} else {
-				b = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, math.Float64bits(all[i].value)), uint64(all[i].count))
-			}
-		}
-		p.Text = string(b)
+	store := func(p *Partial, all []Bucket) {
+		p.Text = string(EncodeBuckets(nil, all))
 		p.Values = nil
 	}
 	return &ownKernel{
@@ -84,13 +118,14 @@ func sketch(a *logical.AggregateCall) *ownKernel {
 				return nil
 			}
 			all := buckets(p)
+			slices.SortFunc(all, compareBuckets)
 			rank := int64(math.Ceil(a.DirectArg.Value.Floats[0] * float64(p.Rows)))
 			if a.OrderBy[0].Descending {
 				slices.Reverse(all)
 			}
 			for _, b := range all {
-				to.Floats[i] = b.value
-				rank -= b.count
+				to.Floats[i] = b.Value
+				rank -= b.Count
 				if rank <= 0 {
 					break
 				}

@@ -69,9 +69,6 @@ func (c *collection) finishEntries(from, n int) (err error) {
 		if c.sorted, err = c.sorter.Sort(c.options.Context); err != nil {
 			return err
 		}
-		if c.options.Spilled != nil && c.sorter.Stats.Spilled > 0 {
-			c.options.Spilled(c.sorter.Stats.Spilled)
-		}
 	}
 	c.reserveText(from)
 	for i, count := range c.counts.rows[from : from+n] {

@@ -17,8 +17,6 @@ type Options struct {
 	// reserve their own memory and spill to Dir. If there is such an aggregate, the set has no states and no partials.
 	Context context.Context
 	Dir     spillfile.Dir
-	// Spilled, if it is set, is told how many bytes have been written to Dir.
-	Spilled func(bytes int64)
 	// Retracting makes a set for [Set.Change] and [Set.AppendPartial] only. Its calls must be counts, sums and averages.
 	Retracting bool
 }

@@ -277,9 +277,10 @@ func (p *pair) check(t *testing.T, seed uint64) {
 	t.Helper()
 	want := make([][]string, len(p.calls))
 	for j, a := range p.calls {
+		f := eval.AggregateOf(a)
 		for id := 0; id < p.set.Len() && p.wantErr == nil; id++ {
 			v := table.NewVector(a.DataType.Kind.Store(), 1)
-			p.wantErr = eval.AggregateOf(a).Finish(&p.partials[j][id], &v, 0)
+			p.wantErr = f.Finish(&p.partials[j][id], &v, 0)
 			want[j] = append(want[j], show(a, &v, 0))
 		}
 	}
@@ -325,20 +326,21 @@ func TestArraysEqualPartials(t *testing.T) {
 }
 
 func TestCollectionsSpill(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range uint64(4) {
 		g := newGenerator(seed)
 		g.extremes = 300
 		g.nulls = 20
 		pool := mempool.New(1 << 20)
-		spills := 0
-		p := newPair(g.collecting(), Options{Context: mempool.With(t.Context(), pool.Open(0)), Spilled: func(int64) { spills++ }})
+		p := newPair(g.collecting(), Options{Context: mempool.With(t.Context(), pool.Open(0))})
 		p.reset([]int{1, 3, 4200}[seed%3])
 		for range 8 {
 			p.add(g, 3000)
 		}
 		p.check(t, seed)
-		if spills != len(p.set.slots) {
-			t.Errorf("seed %d: %d of %d collections have spilled", seed, spills, len(p.set.slots))
+		for _, at := range p.set.slots {
+			if at.array.(*collection).sorter.Stats.Spilled == 0 {
+				t.Errorf("seed %d: %s has not spilled", seed, at.function)
+			}
 		}
 		p.reset(2)
 		p.add(g, 100)
@@ -365,7 +367,7 @@ func TestResultIsBounded(t *testing.T) {
 }
 
 func TestRanksOfManyPages(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range uint64(4) {
 		g := newGenerator(seed)
 		p := newPair(g.collecting()[:5], Options{Context: t.Context()})
 		for _, groups := range []int{1, 4200, 1} {

@@ -25,7 +25,7 @@ func nearestSum(values []float64) float64 {
 }
 
 // TestExactSum adds and retracts values of all magnitudes. Each change passes through an encoded partial, as it does
-// between the combiner and the aggregation.
+// between the two phases of an aggregation.
 func TestExactSum(t *testing.T) {
 	r := rand.New(rand.NewPCG(31, 10))
 	special := []float64{0, 20, 1e18, -1e18, 0.1, 1 << 53, 1, 0x1p-53, 0x1p-106, math.MaxFloat64, -math.MaxFloat64, 1e308, hugeUnit,

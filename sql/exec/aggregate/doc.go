@@ -1,4 +1,4 @@
-// Package aggregate implements GROUP BY. The aggregate functions themselves are in package eval.
+// Package aggregate implements GROUP BY. The aggregate functions themselves are in packages accumulator and eval.
 //
 // Each aggregation has two phases. The first is chained to the input, and merges the rows of a group into partial
 // results. The second receives these through a hash exchange:

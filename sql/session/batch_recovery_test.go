@@ -15,6 +15,7 @@ import (
 	"github.com/weirflow/weir/connector/collect"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/mempool"
+	"github.com/weirflow/weir/internal/base/vector/vectortest"
 	"github.com/weirflow/weir/internal/node"
 	"github.com/weirflow/weir/internal/node/sqljob/local"
 	"github.com/weirflow/weir/operator"
@@ -115,6 +116,7 @@ func (j *interruptedJob) moveToSavepoint(t *testing.T) {
 // TestBatchRecovery interrupts bounded jobs in each of their stages, and resumes them with another parallelism and with
 // or without memory for their hash tables. Each row must be written exactly once.
 func TestBatchRecovery(t *testing.T) {
+	vectortest.Poison(t)
 	tables := map[string]string{
 		"facts": "SELECT n AS id, nullif(n % 130, 7) AS dim, n % 11 AS v FROM generate_series(1, 400) g (n)",
 		"dims":  "SELECT n AS id, n % 9 AS kind, 'name ' || n % 40 AS name FROM generate_series(10, 150) g (n)",
@@ -128,7 +130,8 @@ func TestBatchRecovery(t *testing.T) {
 			operators: "BroadcastHashJoin runtime_filter"},
 		"partitioned join": {query: "SELECT f.id, d.name FROM facts f LEFT JOIN dims d ON f.dim = d.id AND f.v > d.kind",
 			operators: "HashJoin", broadcast: 1},
-		"full join": {query: "SELECT f.id, d.name FROM facts f FULL JOIN dims d ON f.dim = d.id", operators: "HashJoin"},
+		"full join":    {query: "SELECT f.id, d.name FROM facts f FULL JOIN dims d ON f.dim = d.id", operators: "HashJoin"},
+		"computed key": {query: "SELECT f.id, d.name FROM facts f FULL JOIN dims d ON f.dim + 1 = nullif(d.id, 20)", operators: "HashJoin"},
 		"scalar subquery": {query: "SELECT id, (SELECT max(name) FROM dims) FROM facts WHERE v > (SELECT avg(kind) FROM dims)",
 			operators: "subquery_value"},
 		"correlated subquery": {query: "SELECT id, (SELECT sum(v) FROM facts WHERE dim = d.id) FROM dims d WHERE kind = 2",

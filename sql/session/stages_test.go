@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/weirflow/weir/internal/base/vector/vectortest"
 )
 
 // joins is a query over three to five tables, with joins of all kinds between any two of them.
@@ -39,6 +41,7 @@ func (g *generator) joins() string {
 
 // TestStages checks that joins return the same rows as written, reordered with broadcasts, and partitioned.
 func TestStages(t *testing.T) {
+	vectortest.Poison(t)
 	const seed = 2112
 	some := 0
 	for n := range uint64(12) {
@@ -85,6 +88,7 @@ func TestSifted(t *testing.T) {
 		"few = 3", "few IS NULL", "few <> 0 AND 100 / few > 10", "100 / few > 10", "many < 500 AND word LIKE '1%'", "price > 249.5", "price * 2 - few <= 0.125",
 		"few < many AND word IN ('1', '22', NULL)", "NOT (few > 5 OR price IS NULL)", "note LIKE '%9 green%3'", "id = 4097 AND few > 0", "few > 100 AND 1 / (id - id) = 0",
 		"many IN (SELECT id FROM memory WHERE few = 1)", "NOT EXISTS (SELECT 1 FROM memory m WHERE m.word = t.word AND m.id < 100)", "(word, few) IN (SELECT word, few FROM memory WHERE id < 9)",
+		"id IN (SELECT id + 19999 FROM memory)", "id IN (SELECT 2 - id FROM memory)", "id IN (SELECT id FROM memory WHERE id < 0)", "id >= (SELECT max(id) FROM memory)",
 	} {
 		const query = "SELECT count(*), sum(id), count(word), sum(price), max(note) FROM %s t WHERE %s"
 		want, wanted := s.ask(t, fmt.Sprintf(query, "memory", where))

@@ -86,7 +86,7 @@ func TestRoundTrip(t *testing.T) {
 			check(t, vector.Lend(encodings.Chunk(&c), func(c table.Chunk) error {
 				b.Append(c.Columns, eval.Selection(&c))
 				check(t, queue.Add(string(encoder.Append(nil, c.Columns, eval.Selection(&c)))))
-				return partitions.Add(c.Columns, eval.Selection(&c), hashes, nil)
+				return partitions.Add(c.Columns, eval.Selection(&c), hashes)
 			}))
 			if !slices.Equal(rowsOf(new(b.Slice(&buffers, 0, b.Len()))), want) {
 				t.Fatalf("seed %d: the block differs after values of %d bits", seed, bits)
@@ -99,11 +99,11 @@ func TestRoundTrip(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("seed %d: the queue differs", seed)
 		}
-		check(t, partitions.Flush(nil))
+		check(t, partitions.Flush())
 		for index, want := range wantIn {
 			got = nil
 			check(t, partitions.Read(t.Context(), index, decoder, collect(&got)))
-			if _, rows := partitions.Size(index); int(rows) != len(want) || !slices.Equal(got, want) {
+			if rows := partitions.Rows(index); int(rows) != len(want) || !slices.Equal(got, want) {
 				t.Fatalf("seed %d: partition %d differs", seed, index)
 			}
 		}

@@ -27,9 +27,9 @@ type frameStore struct {
 }
 
 type frameList struct {
-	spilled     []spillfile.Block
-	frames      []string
-	bytes, rows int64
+	spilled []spillfile.Block
+	frames  []string
+	rows    int64
 }
 
 func (s *frameStore) add(list int, frames string) {
@@ -135,7 +135,8 @@ const (
 )
 
 // Partitions divide rows by the hashes of their keys, so that an operator can process more data than fits in memory one
-// partition at a time. See Shapiro, "Join processing in database systems with large main memories", 1986.
+// partition at a time. See Shapiro, "Join processing in database systems with large main memories", 1986. They keep
+// only a small buffer in memory, and need no reservation.
 type Partitions struct {
 	store   frameStore
 	types   []table.Type
@@ -153,8 +154,8 @@ func NewPartitions(dir spillfile.Dir, types []table.Type, depth int) *Partitions
 // Depth returns the number of times that the rows were partitioned before.
 func (p *Partitions) Depth() int { return p.depth }
 
-// Add copies some rows, each of which has a hash. It spills unless memory, which may be nil, grants what is buffered.
-func (p *Partitions) Add(columns []table.Vector, rows []int32, hashes []uint64, memory *mempool.Reservation) error {
+// Add copies some rows, each of which has a hash.
+func (p *Partitions) Add(columns []table.Vector, rows []int32, hashes []uint64) error {
 	if p.scatter == nil {
 		p.scatter = NewScatter(p.types, PartitionCount, p.addFrame)
 	}
@@ -165,43 +166,32 @@ func (p *Partitions) Add(columns []table.Vector, rows []int32, hashes []uint64, 
 	if err := p.scatter.Add(columns, rows, p.lanes); err != nil {
 		return err
 	}
-	return p.store.trim(memory)
+	return p.store.trim(nil)
 }
 
 func (p *Partitions) addFrame(index int, frame string) error {
 	p.store.add(index, frame)
-	p.store.lists[index].bytes += int64(len(frame))
 	p.store.lists[index].rows += int64(FrameRows(frame))
 	return nil
 }
 
-// Flush completes the partitions, so that they can be read. It spills as [Partitions.Add] does.
-func (p *Partitions) Flush(memory *mempool.Reservation) error {
+// Flush completes the partitions, so that they can be read.
+func (p *Partitions) Flush() error {
 	if p.scatter != nil {
 		if err := p.scatter.Flush(); err != nil {
 			return err
 		}
 		p.scatter = nil
 	}
-	return p.store.trim(memory)
+	return p.store.trim(nil)
 }
 
-// Size returns the size of a partition's frames, and the number of its rows.
-func (p *Partitions) Size(index int) (bytes, rows int64) {
-	return p.store.lists[index].bytes, p.store.lists[index].rows
-}
+// Rows returns the number of rows in a partition.
+func (p *Partitions) Rows(index int) int64 { return p.store.lists[index].rows }
 
 // Read lends the rows of a partition to a function, in the order in which they were added.
 func (p *Partitions) Read(ctx context.Context, index int, d *Decoder, each func(*table.Chunk) error) error {
 	return p.store.read(ctx, index, false, d, each)
-}
-
-// Drop releases the memory of a partition that has been processed.
-func (p *Partitions) Drop(index int) {
-	for _, frame := range p.store.lists[index].frames {
-		p.store.buffered -= int64(len(frame)) + frameOverhead
-	}
-	p.store.lists[index] = frameList{}
 }
 
 // Close discards all rows. It does nothing if p is nil.

@@ -144,16 +144,15 @@ func (g *graceJoin) join(left, right chunkSource, depth int) error {
 func (g *graceJoin) joinPartitions(left, right *partitioner) error {
 	total := int64(0)
 	for i := range block.PartitionCount {
-		_, rows := right.Size(i)
-		total += rows
+		total += right.Rows(i)
 	}
 	depth := right.Depth() + 1
-	err := left.Flush(nil)
+	err := left.Flush()
 	for i := 0; i < block.PartitionCount && err == nil; i++ {
 		lefts := func(each func(*table.Chunk) error) error { return left.Read(g.ctx, i, g.decoders[0], each) }
 		rights := func(each func(*table.Chunk) error) error { return right.Read(g.ctx, i, g.decoders[1], each) }
-		_, leftRows := left.Size(i)
-		switch _, rows := right.Size(i); {
+		leftRows := left.Rows(i)
+		switch rows := right.Rows(i); {
 		case leftRows == 0 && !emitsAlone(g.kind, 1, false), rows == 0 && !emitsAlone(g.kind, 0, false):
 		case depth == maxPartitionDepth || depth > 1 && 8*rows > 7*total: // Partitioning again would be of little use.
 			err = g.joinInBlocks(lefts, rights)

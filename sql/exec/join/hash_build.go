@@ -206,7 +206,7 @@ func (r *buildReceiver) finish() error {
 	switch {
 	case result.spilled != nil:
 		r.Log.Debug("the build side of a join does not fit in memory and was spilled")
-		return result.spilled.Flush(nil)
+		return result.spilled.Flush()
 	case h == nil:
 		return nil
 	case r.stage.node.KeysOnly:

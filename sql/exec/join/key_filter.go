@@ -24,6 +24,7 @@ type keyFilter struct {
 	// It has none for the types by which scans do not skip data.
 	values [][]logical.Expr
 	listed bool
+	empty  bool
 }
 
 const (
@@ -34,7 +35,7 @@ const (
 
 // newKeyFilter returns the filter of a table for which markDense has been called.
 func newKeyFilter(h *hashTable) *keyFilter {
-	f := &keyFilter{types: h.layout.KeyTypes(), keyBitmap: h.keyBitmap, listed: h.Len() <= maxListedKeys}
+	f := &keyFilter{types: h.layout.KeyTypes(), keyBitmap: h.keyBitmap, listed: h.Len() <= maxListedKeys, empty: h.Len() == 0}
 	for i, column := range h.layout.Key {
 		f.values = append(f.values, f.valuesOf(&h.Columns[column], f.types[i]))
 	}
@@ -75,7 +76,7 @@ func (f *keyFilter) valuesOf(c *block.Column, t table.Type) (values []logical.Ex
 func (f *keyFilter) implied(column int, e logical.Expr) []logical.Expr {
 	values := f.values[column]
 	switch {
-	case len(values) == 0 || e.Type().Kind != f.types[column].Kind:
+	case len(values) == 0 && !f.empty || e.Type().Kind != f.types[column].Kind:
 		return nil
 	case f.listed:
 		return []logical.Expr{logical.BoolCall(parse.Place{}, "in", append([]logical.Expr{e}, values...)...)}

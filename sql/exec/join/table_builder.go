@@ -31,7 +31,7 @@ func (p *partitioner) add(c *table.Chunk) error {
 	rows := eval.Selection(c)
 	p.key = p.layout.KeyOf(c, p.key)
 	p.hashes = p.hasher.Hash(p.key, rows, p.hashes)
-	return p.Add(c.Columns, rows, p.hashes, nil)
+	return p.Add(c.Columns, rows, p.hashes)
 }
 
 // release discards the rows. It does nothing if p is nil.
@@ -92,7 +92,7 @@ func (b *tableBuilder) add(c *table.Chunk) error {
 // finish indexes the table, or completes the partitions. positions is as for [hashTable.markDense].
 func (b *tableBuilder) finish(positions uint64) error {
 	if b.spilled != nil {
-		return b.spilled.Flush(nil)
+		return b.spilled.Flush()
 	}
 	b.table.index(positions)
 	b.memory.Set(b.table.size() + b.rangeBytes*int64(b.table.Len()))

@@ -1,8 +1,6 @@
 package opgraph
 
 import (
-	"strconv"
-
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
@@ -10,6 +8,7 @@ import (
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/sql/exec/hashkey"
+	"github.com/weirflow/weir/sql/exec/recordstore"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -66,16 +65,11 @@ func (s *frameSender) Open(ctx *operator.Context) error {
 	} else if s.receivers > 0 {
 		lanes = s.receivers
 	}
-	for group := range ctx.MaxParallelism {
-		s.laneOf = append(s.laneOf, int32(flow.SubtaskOf(flow.KeyGroup(group), ctx.MaxParallelism, lanes)))
-	}
 	s.laneKeys = make([]string, lanes)
-	for n, missing := 0, lanes; missing > 0; n++ {
-		key := strconv.Itoa(n)
-		if lane := s.laneOf[flow.KeyGroupOf(base.HashKey(key), ctx.MaxParallelism)]; s.laneKeys[lane] == "" {
-			s.laneKeys[lane] = key
-			missing--
-		}
+	for group, key := range recordstore.KeyGroupKeys(ctx.MaxParallelism) {
+		lane := flow.SubtaskOf(flow.KeyGroup(group), ctx.MaxParallelism, lanes)
+		s.laneOf = append(s.laneOf, int32(lane))
+		s.laneKeys[lane] = key
 	}
 	s.hasher = hashkey.NewHasher(s.keyer.KeyTypes())
 	s.scatter = block.NewScatter(s.keyer.Types, lanes, s.send)

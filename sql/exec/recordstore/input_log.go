@@ -7,6 +7,7 @@ import (
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/state"
@@ -91,6 +92,16 @@ func (l *InputLog) Append(port int, records []rowenc.Encoded, hashes []flow.Hash
 	}
 }
 
+func appendRecord(b []byte, r *rowenc.Encoded) []byte {
+	return rowenc.AppendText(rowenc.AppendText(b, r.Key), r.Row)
+}
+
+func cutRecord(s string) (r rowenc.Encoded, rest string) {
+	r.Key, s = rowenc.CutText(s)
+	r.Row, s = rowenc.CutText(s)
+	return r, s
+}
+
 // Flush writes the pending records to state. The operator must call it at each barrier.
 func (l *InputLog) Flush() {
 	if l == nil || l.pending == 0 {
@@ -151,7 +162,7 @@ func replayBlock(block string, to RecordSink) error {
 	var records []rowenc.Encoded
 	for block != "" {
 		port := block[0]
-		for records = records[:0]; block != "" && block[0] == port && len(records) < recordsPerBatch; {
+		for records = records[:0]; block != "" && block[0] == port && len(records) < eval.RowsPerChunk; {
 			var r rowenc.Encoded
 			r, block = cutRecord(block[1:])
 			records = append(records, r)

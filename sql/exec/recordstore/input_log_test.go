@@ -1,52 +1,16 @@
 package recordstore
 
 import (
-	"errors"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/base/spillfile"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/state/memory"
 )
-
-// A spilled partition can be read repeatedly and in order. If the disk returns other bytes, the read fails.
-func TestPartitionCorruption(t *testing.T) {
-	p := NewPartitions(&operator.Context{Batch: operator.Batch{FS: vfs.NewMem()}}, 0)
-	defer p.Close()
-	want := []rowenc.Encoded{{Key: "spilled", Row: strings.Repeat("r", PartitionBuffer)}, {Key: "buffered", Row: "r"}}
-	for i := range want {
-		if err := p.AddAll(want[i:i+1], []flow.Hash{0}, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	read := func() (got []rowenc.Encoded, err error) {
-		err = p.Read(t.Context(), 0, func(records []rowenc.Encoded) error { got = append(got, records...); return nil })
-		return got, err
-	}
-	for range 2 {
-		if got, err := read(); err != nil || !slices.Equal(got, want) || p.file.Size() == 0 {
-			t.Fatalf("read %d records, of which %d bytes were spilled: %v", len(got), p.file.Size(), err)
-		}
-	}
-	f, err := p.file.AsFS().Open("")
-	if err == nil {
-		_, err = f.WriteAt([]byte("x"), 100)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := read(); !errors.Is(err, spillfile.ErrCorrupt) || len(got) > 0 {
-		t.Errorf("a modified byte gives %d records and %v", len(got), err)
-	}
-}
 
 // The input log replays each record in the key group of its key, in the order of appending, whether it was flushed or not.
 func TestInputLog(t *testing.T) {

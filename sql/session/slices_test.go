@@ -29,12 +29,12 @@ func TestSlicesTakePartlyLateRows(t *testing.T) {
 
 func TestNoSlicesWhileADowngradeIsPossible(t *testing.T) {
 	q := jobSQL{compile: func(compile.Options) (*physical.Plan, error) {
-		return &physical.Plan{Operators: []*physical.Operator{{Sliced: true}}}, nil
+		return &physical.Plan{Operators: []*physical.Operator{{Sliced: true}, {Blocks: true}}}, nil
 	}}
 	for _, possible := range []bool{false, true} {
 		p, err := q.restorable(host.State{ExportRows: func() bool { return possible }}).plan(compile.Options{})
-		if err != nil || p.Operators[0].Sliced == possible {
-			t.Errorf("a downgrade is possible: %t, and so are slices: %v", possible, err)
+		if err != nil || p.Operators[0].Sliced == possible || p.Operators[1].Blocks == possible {
+			t.Errorf("a downgrade is possible: %t, and so are slices or blocks: %v", possible, err)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"errors"
 	"runtime"
 	"slices"
 
@@ -25,6 +26,7 @@ type hashAggregate struct {
 	// deferred has the accumulators of spec.deferred for the groups that are about to be emitted.
 	deferred *accumulator.Set
 	records  *recordReader // nil if the input has blocks
+	routes   []string      // the record key of each key group
 
 	log      *recordstore.InputLog
 	legacy   legacyGroups
@@ -41,6 +43,7 @@ func (a *hashAggregate) Open(ctx *operator.Context) error {
 	}
 	env := mergeEnv{ctx: ctx.Task.Context(), dir: spillfile.Dir{FS: ctx.Batch.FS, Path: ctx.Batch.Dir}, limits: &a.spec.limits,
 		keyGroups: ctx.MaxParallelism}
+	a.routes = recordstore.KeyGroupKeys(ctx.MaxParallelism)
 	sets, err := a.spec.newSets()
 	if err != nil {
 		return err
@@ -99,8 +102,12 @@ func (a *hashAggregate) add(records []rowenc.Encoded) error {
 		return a.records.read(records)
 	}
 	for _, r := range records {
+		keyGroup := int(flow.KeyGroupOf(base.HashKey(r.Key), len(a.routes)))
+		if r.Key != a.routes[keyGroup] {
+			return errors.New("the aggregation has received a record of another plan: start the job with empty state")
+		}
 		tag, _ := blockHead(r.Row)
-		if err := a.mergers[tag].receive(int(flow.KeyGroupOf(base.HashKey(r.Key), a.MaxParallelism)), r.Row); err != nil {
+		if err := a.mergers[tag].receive(keyGroup, r.Row); err != nil {
 			return err
 		}
 	}
@@ -128,10 +135,9 @@ func (a *hashAggregate) compactLog() error {
 		return nil
 	}
 	a.log.Clear()
-	routes := recordstore.KeyGroupKeys(a.MaxParallelism)
 	for _, m := range mergers {
 		err := m.export(func(keyGroup int, block string) error {
-			a.appendToLog(rowenc.Encoded{Key: routes[keyGroup], Row: block})
+			a.appendToLog(rowenc.Encoded{Key: a.routes[keyGroup], Row: block})
 			return nil
 		})
 		if err != nil {

@@ -135,6 +135,14 @@ func TestCountedValues(t *testing.T) {
 	}
 }
 
+func TestRecordIsNotReadAsBlock(t *testing.T) {
+	j := startHashJob(t, aggregateOfFacts(t, "SELECT count(*) FROM facts"), true, defaultLimits, 1<<30)
+	defer j.close()
+	if j.Subtasks[0].add([]rowenc.Encoded{{Row: "\x00\x00"}}) == nil {
+		t.Error("the record of one group was accepted")
+	}
+}
+
 // TestBlockFormat pins the records that checkpoints hold.
 func TestBlockFormat(t *testing.T) {
 	var got strings.Builder

@@ -12,10 +12,12 @@ import (
 type delimitedChunks struct {
 	*lines
 	pushdown
-	format *Delimited
-	of     []delimitedColumn
-	fields []string // of the current line, up to the last one that is read
-	last   int      // the position of the last column of the file
+	format  *Delimited
+	columns []table.Column
+	vectors []table.Vector
+	of      []delimitedColumn
+	fields  []string // of the current line, up to the last one that is read
+	last    int      // the position of the last column of the file
 }
 
 type delimitedColumn struct {
@@ -26,7 +28,7 @@ type delimitedColumn struct {
 }
 
 func openDelimited(in *input, d splitData, env *environment, l *Layout, columns []table.Column) (_ *delimitedChunks, err error) {
-	c := &delimitedChunks{pushdown: newPushdown(len(columns)), format: &l.Text, last: len(l.Columns) - 1}
+	c := &delimitedChunks{pushdown: newPushdown(len(columns)), format: &l.Text, columns: columns, last: len(l.Columns) - 1}
 	width := 0
 	for _, want := range columns {
 		v := delimitedColumn{Column: want, position: slices.Index(l.Columns, want.Name), set: l.Text.setterOf(want.Type)}
@@ -37,7 +39,9 @@ func openDelimited(in *input, d splitData, env *environment, l *Layout, columns 
 		width = max(width, v.position+1)
 	}
 	c.fields = make([]string, width)
-	c.lines, err = openLines(in, d, env)
+	if c.lines, err = openLines(in, d, env); err == nil {
+		c.lent = env.vectors
+	}
 	return c, err
 }
 
@@ -45,12 +49,8 @@ func openDelimited(in *input, d splitData, env *environment, l *Layout, columns 
 const textRowsPerChunk = 1024
 
 func (c *delimitedChunks) read(into *operator.Records[table.Chunk], _ int) (done bool, err error) {
-	chunk := table.Chunk{Columns: make([]table.Vector, len(c.of))}
-	for i, v := range c.of {
-		if v.fixed == nil {
-			chunk.Columns[i] = table.NewVector(v.Type.Kind.Store(), textRowsPerChunk)
-		}
-	}
+	c.vectors = c.lent.begin(c.vectors, c.columns, textRowsPerChunk)
+	rows := 0
 	for range textRowsPerChunk {
 		var line []byte
 		var more bool
@@ -59,23 +59,22 @@ func (c *delimitedChunks) read(into *operator.Records[table.Chunk], _ int) (done
 		} else if c.line <= c.format.HeaderLines {
 			continue
 		}
-		if reason := c.setRow(chunk.Columns, chunk.Rows, stringOf(line)); reason == "" {
-			chunk.Rows++
+		if reason := c.setRow(c.vectors, rows, stringOf(line)); reason == "" {
+			rows++
 		} else if err = c.env.bad(c.where(), line, reason); err != nil {
 			break
 		}
 	}
+	chunk := c.lent.chunk(c.vectors, rows)
 	for i, v := range c.of {
 		if v.fixed != nil {
-			chunk.Columns[i] = v.fixed.repeat(chunk.Rows, false)
-		} else {
-			chunk.Columns[i] = chunk.Columns[i].First(chunk.Rows)
+			chunk.Columns[i] = v.fixed.repeat(rows, chunk.Lent)
 		}
 	}
 	if failed := c.filter(&chunk); failed != nil {
 		return false, failed
 	}
-	if chunk.Rows > 0 { // Also after an error: the rows before the end of a truncated file count.
+	if chunk.Len() > 0 { // Also after an error: the rows before the end of a truncated file count.
 		into.Values = append(into.Values, chunk)
 	}
 	return done, err
@@ -98,9 +97,8 @@ func (c *delimitedChunks) setRow(columns []table.Vector, row int, line string) (
 		v, to := &c.of[i], &columns[i]
 		if v.fixed != nil {
 			continue
-		} else if to.Nulls != nil {
-			to.Nulls[row] = false // A bad record may have set it.
 		}
+		to.Nulls[row] = false
 		if v.position < 0 || c.format.isNull(v.Type, c.fields[v.position]) {
 			to.SetNull(row, textRowsPerChunk)
 		} else if err := v.set(to, row, c.fields[v.position]); err != nil && c.format.InvalidAsNull {
@@ -116,7 +114,8 @@ func (c *delimitedChunks) setRow(columns []table.Vector, row int, line string) (
 func (c *delimitedChunks) filter(chunk *table.Chunk) error {
 	for _, f := range c.filters {
 		f.chunk.Rows = chunk.Rows
-		if chunk.Rows == 0 {
+		f.chunk.Chosen = chunk.Chosen
+		if chunk.Len() == 0 {
 			break
 		}
 		for i, at := range f.columns {
@@ -126,7 +125,11 @@ func (c *delimitedChunks) filter(chunk *table.Chunk) error {
 		if err != nil {
 			return err
 		}
-		if len(passed) < chunk.Rows {
+		if chunk.Lent && len(passed) > 0 {
+			chunk.Chosen = passed
+		} else if len(passed) == 0 {
+			*chunk = table.Chunk{Columns: chunk.Columns}
+		} else if len(passed) < chunk.Rows {
 			for i := range chunk.Columns {
 				chunk.Columns[i] = chunk.Columns[i].Pick(passed)
 			}

@@ -47,6 +47,11 @@ type lines struct {
 	refused  int64 // where a line begins that was handed over as bad before a restart, -1 for none
 	reuse    bool  // a line is good until the next one is asked for
 
+	// lent, if set, provides the further blocks, and a line is then valid until the next chunk begins. borrowed says that
+	// block is one of them.
+	lent     *rowVectors
+	borrowed bool
+
 	form
 	text []byte // the last record in UTF-8, at its end, where the file is in another encoding
 	done int    // the bytes of the record that text has
@@ -366,7 +371,11 @@ func (l *lines) grow() {
 	}
 	block := l.block
 	if !l.reuse || size > len(block) {
-		block = make([]byte, size)
+		if l.borrowed {
+			l.lent.retire(block)
+		}
+		block = l.lent.block(size)
+		l.borrowed = l.lent != nil
 	}
 	block = block[:size]
 	copy(block, rest)
@@ -427,5 +436,5 @@ func (l *lines) position() position {
 
 func (l *lines) close() error { return l.src.Close() }
 
-// stringOf makes a string of a line without copying. Lines are never written again.
+// stringOf makes a string of a line without copying. It is valid as long as the line is.
 func stringOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

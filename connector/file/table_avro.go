@@ -36,11 +36,12 @@ func openAvroTable(in *input, d splitData, env *environment, columns []table.Col
 }
 
 func (c *avroChunks) read(into *operator.Records[table.Chunk], _ int) (done bool, err error) {
-	c.rows.Values, c.vectors = c.rows.Values[:0], nullVectors(c.vectors, c.columns)
+	c.rows.Values = c.rows.Values[:0]
+	c.vectors = c.env.vectors.begin(c.vectors, c.columns, rowsPerChunk)
 	for start := c.mark; !done && err == nil && len(c.rows.Values) < rowsPerChunk && c.mark-start < skipStep; {
 		done, err = c.avroCursor.read(&c.rows, rowsPerChunk)
 	}
-	into.Values = appendChunk(into.Values, c.vectors, len(c.rows.Values))
+	into.Values = c.env.vectors.appendChunk(into.Values, c.vectors, len(c.rows.Values))
 	return done, err
 }
 

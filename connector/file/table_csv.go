@@ -108,31 +108,9 @@ func (c *csvChunks) read(into *operator.Records[table.Chunk], _ int) (bool, erro
 	if cap(c.rows.Values) < rowsPerChunk {
 		c.rows.Values = make([]uint64, 0, rowsPerChunk)
 	}
-	c.rows.Values, c.vectors = c.rows.Values[:0], nullVectors(c.vectors, c.columns)
+	c.rows.Values = c.rows.Values[:0]
+	c.vectors = c.lent.begin(c.vectors, c.columns, rowsPerChunk)
 	done, err := c.csvCursor.read(&c.rows, rowsPerChunk)
-	into.Values = appendChunk(into.Values, c.vectors, len(c.rows.Values))
+	into.Values = c.lent.appendChunk(into.Values, c.vectors, len(c.rows.Values))
 	return done, err
-}
-
-// appendChunk adds a chunk of the first n rows of some vectors, if there are any.
-func appendChunk(to []table.Chunk, vectors []table.Vector, n int) []table.Chunk {
-	if n == 0 {
-		return to
-	}
-	c := table.Chunk{Rows: n, Columns: make([]table.Vector, len(vectors))}
-	for i := range vectors {
-		c.Columns[i] = vectors[i].First(n)
-	}
-	return append(to, c)
-}
-
-// nullVectors replaces the elements of vectors with new ones for a chunk, in which all values are NULL.
-func nullVectors(vectors []table.Vector, columns []table.Column) []table.Vector {
-	vectors = vectors[:0]
-	for _, c := range columns {
-		v := table.NewVector(c.Type.Kind.Store(), rowsPerChunk)
-		v.Nulls = slices.Repeat([]bool{true}, rowsPerChunk)
-		vectors = append(vectors, v)
-	}
-	return vectors
 }

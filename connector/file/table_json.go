@@ -33,6 +33,7 @@ func (t *Table) openJSON(in *input, d splitData, env *environment, columns []tab
 	if err != nil {
 		return nil, err
 	}
+	l.lent = env.vectors
 	decoder := jsonrow.Inferred
 	if t.declared {
 		decoder = jsonrow.Declared
@@ -50,8 +51,8 @@ func (t *Table) openJSON(in *input, d splitData, env *environment, columns []tab
 
 func (c *jsonChunks) read(into *operator.Records[table.Chunk], _ int) (bool, error) {
 	rows := 0
-	c.vectors = nullVectors(c.vectors, c.columns)
-	defer func() { into.Values = appendChunk(into.Values, c.vectors, rows) }()
+	c.vectors = c.lent.begin(c.vectors, c.columns, rowsPerChunk)
+	defer func() { into.Values = c.lent.appendChunk(into.Values, c.vectors, rows) }()
 	if c.declared {
 		defer c.decoder.RemarkMissing(c.env.ctx.Metrics, c.env.ctx.Log)
 	}

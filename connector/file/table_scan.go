@@ -205,6 +205,7 @@ func (t *Table) open(in *input, d splitData, env *environment, columns []table.C
 	}
 	if c.table != nil {
 		c.bind(t, columns)
+		c.lent = env.vectors
 		has = c.table.names
 	}
 	return c, has, nil

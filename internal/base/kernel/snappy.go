@@ -30,14 +30,27 @@ func Snappy(dst, src []byte) (int, error) {
 	return size, err
 }
 
-// decodeSnappy reports whether the elements in src are valid and fill dst. It decodes those that the assembly leaves:
-// the last ones, long literals, and copies with an offset of four bytes.
+// Accelerated reports whether the assembly runs. Without it, [SnappyElements] is much slower than [Snappy].
+func Accelerated() bool { return vectors }
+
+// decodeSnappy reports whether the elements in src are valid and fill dst.
 func decodeSnappy(dst, src []byte) bool {
-	written := 0
+	written, read, literal := SnappyElements(dst, src, 0)
+	return written == len(dst) && read == len(src) && literal == 0
+}
+
+// SnappyElements decodes a part of a block to dst[written:], and returns the new value of written and the bytes that it
+// has read. It stops before an element that is cut off, does not fit, or refers to bytes before dst. Of such a literal it
+// copies as much as it can, and returns the length of the rest.
+//
+// The loop decodes the elements that the assembly leaves: the last ones, long literals, and copies with an offset of four
+// bytes.
+func SnappyElements(dst, src []byte, written int) (_, _ int, literal uint64) {
+	size := len(src)
 	wordTag := noWordTag
 	sampleAt := len(src) - snappySpan/8 // the first values have nothing to refer to
-	for len(src) > 0 {
-		if len(src) > snappyMargin && len(dst)-written > snappyMargin {
+	for len(src) > 0 && literal == 0 {
+		if vectors && len(src) > snappyMargin && len(dst)-written > snappyMargin {
 			if len(src) <= sampleAt+snappyMargin {
 				wordTag = sampleWords(src)
 				sampleAt = len(src) - snappySpan
@@ -47,25 +60,27 @@ func decodeSnappy(dst, src []byte) bool {
 			src = src[read:]
 		}
 		header, length, offset := snappyElement(paddedWord(src, 0))
-		if header > len(src) || length > uint64(len(dst)-written) {
-			return false
+		if header > len(src) {
+			break
 		}
-		literal := src[0]&3 == 0
+		if src[0]&3 == 0 {
+			src = src[header:]
+			n := copy(dst[written:], src[:min(length, uint64(len(src)))])
+			src = src[n:]
+			written += n
+			literal = length - uint64(n)
+			continue
+		}
+		if length > uint64(len(dst)-written) || offset == 0 || offset > uint64(written) {
+			break
+		}
 		src = src[header:]
 		end := written + int(length)
-		switch {
-		case literal && int(length) <= len(src):
-			src = src[copy(dst[written:end], src):]
-			written = end
-		case offset == 0 || offset > uint64(written):
-			return false
-		default:
-			for from := written - int(offset); written < end; {
-				written += copy(dst[written:end], dst[from:written])
-			}
+		for from := written - int(offset); written < end; {
+			written += copy(dst[written:end], dst[from:written])
 		}
 	}
-	return written == len(dst)
+	return written, size - len(src), literal
 }
 
 const (

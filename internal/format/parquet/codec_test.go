@@ -35,7 +35,10 @@ func TestPackSnappy(t *testing.T) {
 func TestFirstPageClaimsNoBytes(t *testing.T) {
 	for _, codec := range []Codec{LZ4, lz4Hadoop} {
 		c := Column{codec: codec}
-		if _, err := c.unpack(&pageHeader{}, []byte("\xbfeleven bytes and a match")); err == nil {
+		page := []byte("\xbfeleven bytes and a match")
+		c.r = bytes.NewReader(page)
+		c.scratch = new(scratch)
+		if err := c.readPage(nil, &pageHeader{packed: int32(len(page))}, 0, 0); err == nil {
 			t.Errorf("%s accepts the page", codec)
 		}
 	}

@@ -35,6 +35,10 @@ type Column struct {
 	freeAt  int64  // the place of free in the file
 	page    []byte // unpacked
 
+	stream     *pageStream // nil if page has the whole page
+	levelBytes []byte      // of a streamed page
+	wholePages bool        // streaming has failed
+
 	chunk *chunk
 	pages []statistics // of all pages, where the file has them together
 	count int          // of pages with rows that were begun or passed
@@ -84,6 +88,7 @@ func (c *Column) Use(m *Memory) {
 }
 
 // InPlace makes Take return numbers that are parts of their page and must not be modified, and leave [Values.ASCII] unset.
+// Large pages are then decompressed piece by piece.
 func (c *Column) InPlace() { c.inPlace = true }
 
 // Open goes on with a row group.
@@ -246,15 +251,25 @@ func (c *Column) take(n int) (err error) {
 	if c.decode == nil {
 		return c.find(v, n, some)
 	}
+	if c.stream != nil {
+		if err := c.provide(int64(some) * int64(c.width())); err != nil {
+			return err
+		}
+	}
 	p, isPlain := c.decode.(*plain)
 	if unaligned && isPlain && c.schema.Physical != Fixed && c.width() > 0 && (c.inPlace || some < n) {
 		return c.view(p, n, some)
 	}
 	c.flat.resize(c.memory, c.schema.Physical, n)
-	if some > 0 {
-		if err := c.decode.decode(&c.flat, some); err != nil {
-			return err
-		}
+	switch {
+	case some == 0:
+	case c.stream != nil && c.schema.Physical == Bytes:
+		err = c.streamTexts(c.flat.Texts[:some])
+	default:
+		err = c.decode.decode(&c.flat, some)
+	}
+	if err != nil {
+		return err
 	}
 	if some < n {
 		c.flat.spread(v.Nulls, some)

@@ -181,6 +181,10 @@ func (c *Column) begin() error {
 			return fmt.Errorf("%w: levels of %d bytes in a page of %d", ErrDamaged, apart, h.packed)
 		}
 	}
+	c.stream = nil
+	if c.streams(&h) {
+		return c.beginStream(&h, at, int(apart))
+	}
 	body := Resize(c.memory, &c.page, int(h.unpacked))
 	err := c.readPage(body, &h, at, int(apart))
 	if err != nil {

@@ -52,6 +52,7 @@ type functionCall struct {
 
 	vectors  []*table.Vector
 	out      vector.Buffer
+	one      *table.Vector // the result of evaluateOne
 	live     []int32
 	strings  vector.Arena
 	lends    bool // the memory of strings is reused
@@ -80,6 +81,9 @@ func (k compiler) kernelCall(e *logical.Call, args operands) (_ Program, err err
 }
 
 func (f *functionCall) evaluate(c *table.Chunk, rows []int32) (*table.Vector, error) {
+	if c.Rows == 1 && (rows == nil || len(rows) == 1) {
+		return f.evaluateOne(c)
+	}
 	if err := f.args.evaluate(c, rows); err != nil {
 		return nil, err
 	}
@@ -107,6 +111,32 @@ func (f *functionCall) evaluate(c *table.Chunk, rows []int32) (*table.Vector, er
 		}
 	}
 	return f.rowByRow(c, rows, nulls)
+}
+
+// evaluateOne avoids the fixed costs of a vector for the streaming operators that evaluate one row at a time.
+func (f *functionCall) evaluateOne(c *table.Chunk) (_ *table.Vector, err error) {
+	null := false
+	for i := range f.args {
+		if f.vectors[i], err = f.args[i].evaluateFlat(c, nil); err != nil {
+			return nil, err
+		}
+		null = null || f.vectors[i].Null(0)
+	}
+	if f.one == nil {
+		f.one = new(table.NewVector(f.call.DataType.Kind.Store(), 1))
+	}
+	f.one.Nulls = nil
+	if null && !f.function.CalledOnNull {
+		f.one.Nulls = oneNull.Nulls
+		return f.one, nil
+	}
+	if f.one.Texts != nil {
+		f.releaseStrings()
+	}
+	if err := f.kernel(f.vectors, f.one, 0); err != nil {
+		return nil, Locate(f.call, err)
+	}
+	return f.one, nil
 }
 
 // loopOverAll also computes the rows that are NULL or not selected, whose values may make the loop give up.
@@ -159,13 +189,18 @@ func scatter[T any](to, from []T, rows []int32) {
 	}
 }
 
-func (f *functionCall) rowByRow(c *table.Chunk, rows []int32, nulls []bool) (*table.Vector, error) {
+// releaseStrings gives up the strings of the previous result.
+func (f *functionCall) releaseStrings() {
 	f.expanded = 0
 	if f.lends {
 		f.strings.Reset()
 	} else {
-		f.strings = vector.Arena{}
+		f.strings.Release()
 	}
+}
+
+func (f *functionCall) rowByRow(c *table.Chunk, rows []int32, nulls []bool) (*table.Vector, error) {
+	f.releaseStrings()
 	for i := range f.args {
 		f.vectors[i] = f.args[i].flat(c, rows)
 	}

@@ -16,6 +16,7 @@ import (
 type comparison struct {
 	args     operands
 	of       table.Type
+	compare  function.Comparator
 	wants    [3]int // 1 if the row passes, for less, equal and greater
 	to       []int32
 	rescaler function.Rescaler
@@ -23,7 +24,7 @@ type comparison struct {
 
 // newComparison compares the two arguments of a call with an operator.
 func newComparison(op string, e *logical.Call, args operands) *comparison {
-	p := &comparison{args: args, of: e.Args[0].Type()}
+	p := &comparison{args: args, of: e.Args[0].Type(), compare: function.ComparatorOf(e.Args[0].Type())}
 	for i := range p.wants {
 		p.wants[i] = function.Bit(function.Meets[op](i - 1))
 	}
@@ -34,6 +35,9 @@ func newComparison(op string, e *logical.Call, args operands) *comparison {
 func (p *comparison) values() Program {
 	var out vector.Buffer
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
+		if c.Rows == 1 && (rows == nil || len(rows) == 1) {
+			return p.evaluateOne(c)
+		}
 		passed, err := p.choose(c, orAll(rows, c.Rows))
 		if err != nil {
 			return nil, err
@@ -44,6 +48,25 @@ func (p *comparison) values() Program {
 		to.Nulls = p.args.nulls(&out, c.Rows)
 		return to, nil
 	}
+}
+
+// The results for one row, which must not be modified.
+var (
+	oneNull = table.Vector{Bools: []bool{false}, Nulls: []bool{true}}
+	oneBool = [2]table.Vector{{Bools: []bool{false}}, {Bools: []bool{true}}}
+)
+
+// evaluateOne is like [functionCall.evaluateOne].
+func (p *comparison) evaluateOne(c *table.Chunk) (*table.Vector, error) {
+	a, err := p.args[0].evaluateFlat(c, nil)
+	if err != nil {
+		return nil, err
+	}
+	b, err := p.args[1].evaluateFlat(c, nil)
+	if err != nil || a.Null(0) || b.Null(0) {
+		return &oneNull, err
+	}
+	return &oneBool[p.wants[cmp.Compare(p.compare(a, 0, b, 0), 0)+1]], nil
 }
 
 // choose is the comparison as a [Predicate].
@@ -78,11 +101,10 @@ func (p *comparison) choose(c *table.Chunk, rows []int32) ([]int32, error) {
 	case store == table.InTexts && p.of.Kind != table.Array:
 		return compareTexts(a.Texts, b.Texts, wants, rows, p.to), nil
 	}
-	compare := function.ComparatorOf(p.of)
 	n := 0
 	for _, i := range rows {
 		p.to[n] = i
-		n += wants[cmp.Compare(compare(a, int(i), b, int(i)), 0)+1]
+		n += wants[cmp.Compare(p.compare(a, int(i), b, int(i)), 0)+1]
 	}
 	return p.to[:n], nil
 }

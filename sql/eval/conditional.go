@@ -13,10 +13,10 @@ func andOr(e *logical.Call, args operands) Program {
 	var out vector.Buffer
 	var open []int32
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
-		if err := args[0].evaluate(c, rows); err != nil {
+		l, err := args[0].evaluateFlat(c, rows)
+		if err != nil {
 			return nil, err
 		}
-		l := args[0].flat(c, rows)
 		rows = orAll(rows, c.Rows)
 		to := out.Reset(table.InBools, c.Rows)
 		open = Sized(open, len(rows))
@@ -30,11 +30,11 @@ func andOr(e *logical.Call, args operands) Program {
 			return to, nil
 		}
 		rows = open[:n]
-		if err := args[1].evaluate(c, rows); err != nil {
+		r, err := args[1].evaluateFlat(c, rows)
+		if err != nil {
 			return nil, err
 		}
-		r := args[1].flat(c, rows)
-		assign(to, r, rows)
+		assignValues(to.Bools, r.Bools, nil, rows)
 		if l.Nulls != nil || r.Nulls != nil {
 			to.Nulls = out.Nulls(c.Rows)
 			for _, i := range rows {

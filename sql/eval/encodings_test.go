@@ -146,7 +146,7 @@ func checkExpression(t *testing.T, r *rand.Rand, e logical.Expr, chunks int) {
 	})
 	encoder := vectortest.NewEncoder(r)
 	for range chunks {
-		c := &table.Chunk{Rows: oneOf(r, 1, 7, 20), Columns: make([]table.Vector, len(testColumns))}
+		c := &table.Chunk{Rows: oneOf(r, 1, 2, 7, 20), Columns: make([]table.Vector, len(testColumns))}
 		for _, i := range logical.ColumnsOf(e) {
 			c.Columns[i] = randomColumn(r, testColumns[i].Type, c.Rows, !expands && r.IntN(3) == 0)
 		}

@@ -52,6 +52,18 @@ func (o *operand) evaluate(c *table.Chunk, rows []int32) (err error) {
 	return err
 }
 
+// evaluateFlat returns the result as a flat vector.
+func (o *operand) evaluateFlat(c *table.Chunk, rows []int32) (*table.Vector, error) {
+	if o.repeated != nil {
+		return o.repeated(c, rows)
+	}
+	v, err := o.program(c, rows)
+	if err != nil || vector.IsFlat(v) {
+		return v, err
+	}
+	return o.memory().Flat(v, rows, c.Rows), nil
+}
+
 func (o *operand) memory() *vector.Buffer {
 	if o.buffer == nil {
 		o.buffer = new(vector.Buffer)

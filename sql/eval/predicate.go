@@ -94,10 +94,10 @@ func (k compiler) hasValue(e logical.Expr, want bool) (Predicate, error) {
 	is := operand{program: program}
 	var to []int32
 	return func(c *table.Chunk, rows []int32) ([]int32, error) {
-		if err := is.evaluate(c, rows); err != nil {
+		v, err := is.evaluateFlat(c, rows)
+		if err != nil {
 			return nil, err
 		}
-		v := is.flat(c, rows)
 		to = Sized(to, len(rows))
 		return NonNull(v, selectFlags(v.Bools, want, rows, to), to), nil
 	}, err

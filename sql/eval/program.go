@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/parse"
@@ -14,7 +15,7 @@ import (
 
 // Program is a compiled expression. It computes the selected rows of a chunk, or all rows if rows is nil; the other
 // values of its result are undefined. The chunk may be lent and have encoded vectors. The result may share memory with
-// the chunk, and is valid until the next call.
+// the chunk, must not be modified, and is valid until the next call.
 type Program func(c *table.Chunk, rows []int32) (*table.Vector, error)
 
 // Compile compiles an expression whose results are flat. The program never overwrites the bytes of their strings. With
@@ -31,13 +32,7 @@ func Compile(e logical.Expr, retained bool) (Program, error) {
 	if _, isColumn := e.(*logical.Column); retained && !isColumn {
 		return copying(program, e.Type().Kind.Store()), nil
 	}
-	result := operand{program: program}
-	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
-		if err := result.evaluate(c, rows); err != nil {
-			return nil, err
-		}
-		return result.flat(c, rows), nil
-	}, nil
+	return (&operand{program: program}).evaluateFlat, nil
 }
 
 // copying returns a program that copies the results of p to new flat vectors.
@@ -49,6 +44,11 @@ func copying(p Program, store table.Store) Program {
 		if err != nil {
 			return nil, err
 		}
+		if rows == nil && v.Nulls == nil && vector.IsFlat(v) && c.Rows > 0 {
+			out.Nulls = nil
+			cloneValues(store, &out, v, c.Rows)
+			return &out, nil
+		}
 		out = table.NewVector(store, c.Rows)
 		rows = orAll(rows, c.Rows)
 		if v.Nulls != nil {
@@ -58,6 +58,23 @@ func copying(p Program, store table.Store) Program {
 		}
 		assign(&out, v, rows)
 		return &out, nil
+	}
+}
+
+func cloneValues(store table.Store, to, from *table.Vector, n int) {
+	switch store {
+	case table.InBools:
+		to.Bools = slices.Clone(from.Bools[:n])
+	case table.InIntegers:
+		to.Integers = slices.Clone(from.Integers[:n])
+	case table.InFloats:
+		to.Floats = slices.Clone(from.Floats[:n])
+	case table.InTexts:
+		to.Texts = slices.Clone(from.Texts[:n])
+	case table.InNumbers:
+		to.Numbers = slices.Clone(from.Numbers[:n])
+	case table.InIntervals:
+		to.Intervals = slices.Clone(from.Intervals[:n])
 	}
 }
 

@@ -55,32 +55,53 @@ func narrowResult(out *vector.Buffer, n int, scale int32) *table.Vector {
 
 // decimalArithmetic is the loop of an operator on decimals.
 type decimalArithmetic struct {
-	op       byte
-	rescaler Rescaler
-	widened  [2]vector.Buffer
+	op        byte
+	rescaler  Rescaler
+	converted [2]vector.Buffer
 }
 
 func (d *decimalArithmetic) loop(args []*table.Vector, n int, out *vector.Buffer) *table.Vector {
-	switch narrow := AreNarrow(args[0], args[1]); {
-	case d.op == '/' || d.op == '%' && !narrow: // Each quotient has its own scale.
+	if d.op == '/' { // Each quotient has its own scale.
+		return nil
+	}
+	left, right := narrowed(args[0], n, &d.converted[0]), narrowed(args[1], n, &d.converted[1])
+	switch narrow := AreNarrow(left, right); {
+	case d.op == '%' && !narrow:
 		return nil
 	case !narrow:
 		to := out.Reset(table.InNumbers, n)
 		return provided(NumberLoop(d.op, d.numbers(args, 0, n), d.numbers(args, 1, n), to.Numbers), to)
 	case d.op == '*':
-		a, leftScale := unitsOf(args[0], n)
-		b, rightScale := unitsOf(args[1], n)
+		a, leftScale := unitsOf(left, n)
+		b, rightScale := unitsOf(right, n)
 		to := narrowResult(out, n, leftScale+rightScale)
 		return provided(computeIntegers(d.op, a, b, to.Integers), to)
 	}
-	a, b, scale, ok := d.rescaler.Align(args[0], args[1], n)
+	a, b, scale, ok := d.rescaler.Align(left, right, n)
 	to := narrowResult(out, n, scale)
 	return provided(ok && computeIntegers(d.op, a, b, to.Integers), to)
 }
 
+// narrowed returns flat decimals as a narrow vector if that is possible, and otherwise v.
+func narrowed(v *table.Vector, n int, memory *vector.Buffer) *table.Vector {
+	if !vector.IsFlat(v) {
+		return v
+	}
+	scale := max(v.Numbers[0].Scale, 0)
+	to := narrowResult(memory, n, scale)
+	units := to.Integers[:n]
+	for i, x := range v.Numbers[:n] {
+		units[i] = int64(x.Low)
+		if x != vector.Number(int64(x.Low), scale) && !v.Null(i) {
+			return v
+		}
+	}
+	return to
+}
+
 func (d *decimalArithmetic) numbers(args []*table.Vector, i, n int) []table.Number {
 	v, n := valuesOf(args[i], n)
-	return d.widened[i].Flat(v, nil, n).Numbers[:n]
+	return d.converted[i].Flat(v, nil, n).Numbers[:n]
 }
 
 // NumberLoop adds, subtracts or multiplies decimals, and reports whether all operands and results fitted in 64 bits.

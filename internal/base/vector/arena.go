@@ -4,7 +4,7 @@ import "unsafe"
 
 // The bounds of the blocks of an arena, in bytes. A longer string has an allocation of its own.
 const (
-	smallestBlock = 64
+	smallestBlock = 16
 	largestBlock  = 256 << 10
 )
 
@@ -66,6 +66,12 @@ func (a *Arena) Reset() {
 	}
 	a.free = nil
 	a.used = 0
+}
+
+// Release leaves the strings to the garbage collector. They stay valid, and later ones begin a new block.
+func (a *Arena) Release() {
+	clear(a.blocks)
+	*a = Arena{blocks: a.blocks[:0]}
 }
 
 // String returns a string that shares the memory of b.

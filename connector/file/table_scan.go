@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/table"
 )
@@ -76,7 +77,7 @@ func (t *Table) Source(r table.ScanRequest) operator.Source[table.Chunk] {
 			for i, name := range p.Columns {
 				columns[i] = slices.Index(read, name)
 			}
-			c.addFilter(columns, p.NewFilter()).violations = violations(p)
+			c.addFilter(columns, vector.Shield(p.NewFilter())).violations = violations(p)
 			for _, w := range p.Conditions {
 				if i := slices.Index(read, w.Column); i >= 0 {
 					c.conditions[i] = append(c.conditions[i], w)
@@ -107,7 +108,7 @@ func (t *Table) Sift(columns []string, wanted []bool, sieves func() []table.Siev
 		c.gives = wanted
 		if sieves != nil {
 			for _, sieve := range sieves() {
-				c.addFilter(sieve.Columns, sieve.Choose)
+				c.addFilter(sieve.Columns, vector.Shield(sieve.Choose))
 			}
 		}
 	})

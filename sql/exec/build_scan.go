@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weirflow/weir/graph"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/internal/engine/sharedsource"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/eval"
@@ -89,10 +90,11 @@ func (b *build) tableSource(n *logical.Scan) (operator.Source[table.Chunk], erro
 	r := table.ScanRequest{Columns: (&table.Schema{Columns: n.Columns()}).Names(), Limit: n.Limit}
 	for _, pushed := range n.Predicates {
 		p := pushed.Describe()
-		var err error
-		if p.NewFilter, err = b.stages.RowFilter(pushed.Expr); err != nil {
+		newFilter, err := b.stages.RowFilter(pushed.Expr)
+		if err != nil {
 			return nil, err
 		}
+		p.NewFilter = func() table.RowFilter { return vector.Borrowing(newFilter()) }
 		r.Predicates = append(r.Predicates, p)
 	}
 	return t.Source(r), nil

@@ -10,8 +10,8 @@ import (
 // lender is a source whose readers can reuse their memory.
 type lender interface {
 	operator.Source[table.Chunk]
-	// LendingReader returns a reader that may pass encoded vectors to the row filters of its scan, and may return lent
-	// chunks, which are valid until its next call.
+	// LendingReader returns a reader that may return lent chunks, which are valid until its next call. It may also lend
+	// chunks to the row filters that are marked by vector.Borrowing.
 	LendingReader(*operator.ReaderContext) (operator.Reader[table.Chunk], error)
 }
 

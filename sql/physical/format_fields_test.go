@@ -13,6 +13,7 @@ import (
 // notStored lists the fields that the format deliberately omits.
 var notStored = map[string]string{
 	"logical.Scan.Table":              "is resolved by name",
+	"table.Vector.Form":               "is set only in lent chunks",
 	"logical.Scan.Was":                "is used only by the reader of gob plans",
 	"logical.Function.Impl":           "is resolved by name",
 	"logical.Function.Overloads":      "is consumed by the binder",

@@ -22,7 +22,7 @@ func borrowingSource(p connector.TableProvider, r table.ScanRequest) operator.So
 		r.Predicates[i].NewFilter = func() table.RowFilter {
 			filter := predicate.NewFilter()
 			var buffer vector.ChunkBuffer
-			return func(c *table.Chunk) ([]int32, error) { return filter(buffer.Flat(c)) }
+			return vector.Borrowing(func(c *table.Chunk) ([]int32, error) { return filter(buffer.Flat(c)) })
 		}
 	}
 	source := p.Source(r)

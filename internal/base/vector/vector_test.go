@@ -104,3 +104,19 @@ func TestArena(t *testing.T) {
 		a.Reset()
 	}
 }
+
+func TestShield(t *testing.T) {
+	c := &table.Chunk{Rows: 3, Chosen: []int32{0, 2}, Lent: true, Columns: []table.Vector{vector.Narrow([]int64{1, 2, 3}, 0, nil)}}
+	var lent bool
+	last := func(c *table.Chunk) ([]int32, error) {
+		lent = c.Lent
+		return []int32{int32(c.Rows - 1)}, nil
+	}
+	marked := vector.Borrowing(last)
+	wrapped := func(c *table.Chunk) ([]int32, error) { return marked(c) }
+	for i, f := range []table.RowFilter{marked, last, wrapped} {
+		if passed, err := vector.Shield(f)(c); err != nil || !slices.Equal(passed, []int32{2}) || lent != (i == 0) {
+			t.Errorf("filter %d selects %v with the error %v, and lent is %t", i, passed, err, lent)
+		}
+	}
+}

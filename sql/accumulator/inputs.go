@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/rowenc"
@@ -16,6 +18,14 @@ type inputs struct {
 	types       []table.Type
 	columns     []*table.Vector
 	passing     []int32
+	collected   []collectedText
+}
+
+// collectedText is a column of strings that is copied for each row, even if its rows share one long string.
+type collectedText struct {
+	column   int
+	call     *logical.AggregateCall
+	maxBytes int64
 }
 
 // input is an expression. It gives one column, or one for each value that it packs.
@@ -59,7 +69,31 @@ func (in *inputs) add(a *logical.AggregateCall) (columns []int, filter int, err 
 			columns = append(columns, first+i)
 		}
 	}
+	for _, column := range columns {
+		if Collects(a) && in.types[column].Kind.Store() == table.InTexts {
+			in.collected = append(in.collected, collectedText{column, a, 2 * eval.MaxValueBytes()})
+		}
+	}
 	return columns, filter, nil
+}
+
+// checkSize refuses a chunk whose copy would not fit in memory, and so could not be spilled either.
+func (in *inputs) checkSize(rows []int32) error {
+	for _, text := range in.collected {
+		v := in.columns[text.column]
+		var bytes int64
+		for _, row := range rows {
+			if !v.Null(int(row)) {
+				values, i := vector.Entry(v, int(row))
+				bytes += int64(len(values.Texts[i]))
+			}
+		}
+		if bytes > text.maxBytes {
+			err := fmt.Errorf("the values of one batch of rows need more than %d MB", text.maxBytes>>20)
+			return eval.Locate(&logical.Call{Place: text.call.Place}, flow.Advise(err, flow.RaiseMemory.Remedy().Prefix("use shorter values, or ")))
+		}
+	}
+	return nil
 }
 
 // columnOf returns the first column of an expression.

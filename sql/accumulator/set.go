@@ -167,7 +167,11 @@ func (s *Set) InputTypes() []table.Type { return s.inputs.types }
 
 // Inputs evaluates the filters and arguments of the calls without DISTINCT. The columns are indexed as the chunk is.
 func (s *Set) Inputs(c *table.Chunk, rows []int32) ([]*table.Vector, error) {
-	return s.inputs.evaluate(c, rows)
+	columns, err := s.inputs.evaluate(c, rows)
+	if err != nil {
+		return nil, err
+	}
+	return columns, s.inputs.checkSize(rows)
 }
 
 func (s *Set) selectRows(rows, ids []int32, weights []int64) *selection {

@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"slices"
+
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/shuffle"
@@ -54,6 +56,7 @@ type combiner[K comparable, In, A, Out any] struct {
 	base[In, operator.KeyValue[K, A]]
 	m       mergeable[K, In, A, Out]
 	partial *Partial[K, A]
+	slots   []int // where the keys of the batch most likely are
 }
 
 func newCombiner[K comparable, In, A, Out any](m mergeable[K, In, A, Out]) *combiner[K, In, A, Out] {
@@ -80,25 +83,39 @@ func (c *combiner[K, In, A, Out]) send(b *flow.Batch[operator.KeyValue[K, A]]) e
 // Receive adds the records to the table.
 func (c *combiner[K, In, A, Out]) Receive(b *flow.Batch[In]) error {
 	c.Metrics.RecordsIn.Add(int64(len(b.Values)))
-	p, t := c.partial, &c.partial.table
-	if err := p.count(len(b.Values)); err != nil {
+	if err := c.partial.count(len(b.Values)); err != nil {
 		return err
 	}
+	receive := c.combine
+	if c.partial.pass > 0 {
+		receive = c.passOn
+	}
+	if err := receive(b); err != nil {
+		return err
+	}
+	c.cursor.Leave()
+	return nil
+}
+
+// combine adds the records to the groups of the table.
+func (c *combiner[K, In, A, Out]) combine(b *flow.Batch[In]) error {
+	p, t := c.partial, &c.partial.table
 	c.hashes = c.m.hash(flow.RowsOf(b), c.hashes[:0]) // Those that a batch brings are of another key.
+	c.slots = guess(c.slots[:0], t.tags, c.hashes)
+	large := t.size() >= touchFrom
 	operator.Enter(&c.cursor, b)
 	for i, h := range c.hashes {
-		if i%fetchKeys == 0 && i+fetchAhead < len(c.hashes) && p.pass == 0 {
-			t.fetch(c.hashes[i+fetchAhead:])
+		if large && i%fetchKeys == 0 && i+fetchAhead < len(c.slots) {
+			t.fetch(c.slots[i+fetchAhead:])
 		}
 		c.cursor.I = i
 		v, at := &b.Values[i], b.Time(i)
-		key, mark := c.m.of(*v, at), markOf(h)
-		if p.pass == 0 {
-			if s := t.near(mark); s.mark != 0 && s.key == key && mark != 0 {
-				p.round++
-				c.m.add(&s.acc, v, at)
-				continue
-			}
+		key := c.m.of(*v, at)
+		// The table may have changed since the guess. It is empty while records pass by.
+		if slot := c.slots[i]; slot < len(t.slots) && t.slots[slot].mark != 0 && t.slots[slot].key == key {
+			p.round++
+			c.m.add(&t.slots[slot].acc, v, at)
+			continue
 		}
 		acc, err := p.upsert(h, key)
 		if err != nil {
@@ -106,8 +123,28 @@ func (c *combiner[K, In, A, Out]) Receive(b *flow.Batch[In]) error {
 		}
 		c.m.add(acc, v, at)
 	}
-	c.cursor.Leave()
 	return nil
+}
+
+// passOn sends each record as a group of its own, which needs no hash.
+func (c *combiner[K, In, A, Out]) passOn(b *flow.Batch[In]) error {
+	p := c.partial
+	if err := p.flush(); err != nil {
+		return err
+	}
+	p.pass = max(p.pass-int64(len(b.Values)), 0)
+	p.stats.Passed += int64(len(b.Values))
+	p.out.Values = slices.Grow(p.out.Values, len(b.Values))[:len(b.Values)]
+	operator.Enter(&c.cursor, b)
+	for i := range b.Values {
+		c.cursor.I = i
+		v, at := &b.Values[i], b.Time(i)
+		g := &p.out.Values[i]
+		g.Key = c.m.of(*v, at)
+		g.Value = p.opt.New()
+		c.m.add(&g.Value, v, at)
+	}
+	return p.flush()
 }
 
 // grouping merges what combiners send, and gives each key's result in the end.
@@ -132,20 +169,8 @@ func (g *grouping[K, In, A, Out]) Open(ctx *operator.Context) (err error) {
 // Receive merges groups.
 func (g *grouping[K, In, A, Out]) Receive(b *flow.Batch[operator.KeyValue[K, A]]) error {
 	hashes := g.enter(b)
-	ctx := g.Task.Context()
-	for first := 0; first < len(b.Values); first += touchKeys {
-		vals := b.Values[first:min(first+touchKeys, len(b.Values))]
-		near := g.grouper.locate(hashes[first : first+len(vals)])
-		for i := range vals {
-			g.cursor.I = first + i
-			if n := near[i]; n != nil && n.Key == vals[i].Key {
-				g.m.merge(&n.Value, &vals[i].Value)
-				continue
-			}
-			if err := g.grouper.merge(ctx, hashes[first+i], &vals[i]); err != nil {
-				return err
-			}
-		}
+	if err := g.grouper.mergeAll(g.Task.Context(), hashes, b.Values, &g.cursor); err != nil {
+		return err
 	}
 	g.cursor.Leave()
 	return nil
@@ -180,8 +205,11 @@ func NewAggregate[K comparable, In, Acc, Out any](key operator.Key[In, K], a ope
 	}
 	return mergeable[K, In, Part[Acc], operator.KeyValue[K, Out]]{
 		of: timeless(key.Of), hash: shuffle.HashesOf(key.Hash),
-		make:   func() Part[Acc] { return Part[Acc]{Acc: make()} },
-		add:    func(p *Part[Acc], v *In, t flow.Time) { p.At = stampOf(t); a.Add(&p.Acc, *v) },
+		make: func() Part[Acc] { return Part[Acc]{Acc: make()} },
+		add: func(p *Part[Acc], v *In, t flow.Time) {
+			p.At = uint64(t) ^ 1<<63 // This is stampOf, which the compiler would call from generic code.
+			a.Add(&p.Acc, *v)
+		},
 		merge:  func(into, from *Part[Acc]) { into.At = from.At; a.Merge(&into.Acc, &from.Acc) },
 		result: result,
 	}.impl()

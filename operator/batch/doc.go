@@ -47,8 +47,8 @@
 //
 //   - A Partial grows beyond 4 MB only if it reduces the number of records, or will once it holds all keys. The number
 //     of keys is estimated from how often keys repeat.
-//   - Its groups are stored inline in the slots of its table, which are prefetched using the hashes of the next
-//     records.
+//   - Its groups are stored inline in the slots of its table. A byte for each slot tells which one a record needs,
+//     and that slot is prefetched.
 //   - A task with one blocking input reads it in 32 steps, so sorting rarely needs to spill runs.
 //   - A Grouper has 32 partitions. When memory is full, the partition that is most worth spilling is written to disk,
 //     and later groups of that partition are added there. One group must fit in memory.

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"encoding/binary"
 	"math/bits"
 	"unsafe"
 
@@ -12,11 +13,16 @@ import (
 
 // flat is a table whose groups lie in its slots: a hash alone says which memory a record needs, so one wait serves it, and
 // can begin early. It has any number of slots, and who fills it says when it grows.
+//
+// A search reads the tags, which are small enough to stay in the cache. It therefore loads only the slot that it wants,
+// even when the table is nearly full.
 type flat[K comparable, A any] struct {
 	slots []slot[K, A]
-	n     int
-	keys  *codec.Codec[K]
-	accs  *codec.Codec[A]
+	// tags has a byte of the mark of each slot, or 0 if the slot is free. A word of zeros follows the last one.
+	tags []byte
+	n    int
+	keys *codec.Codec[K]
+	accs *codec.Codec[A]
 	// floats compares keys that hold floats; nil for others.
 	floats *keyhash.Type
 	// beside is the memory of keys and, as measured last, of accumulators.
@@ -44,33 +50,70 @@ func home(mark uint64, slots int) int {
 	return int(at)
 }
 
-// near is the first slot with a mark, mostly that of its key, or a free one.
-func (t *flat[K, A]) near(mark uint64) *slot[K, A] {
-	// This is home, which the compiler would call from generic code.
-	for at, _ := bits.Mul64(mark*scatter, uint64(len(t.slots))); ; at++ {
-		if at >= uint64(len(t.slots)) {
+func tagOf(mark uint64) byte { return max(byte(mark*scatter>>24), 1) }
+
+// candidate returns how many of the eight tags at a position come before the first that is free or equals tag.
+func candidate(tags []byte, at int, tag byte) int {
+	const lows = 0x0101010101010101
+	word := binary.LittleEndian.Uint64(tags[at:])
+	other := word ^ uint64(tag)*lows
+	return bits.TrailingZeros64(((word-lows)&^word|(other-lows)&^other)&(lows<<7)) / 8
+}
+
+// probe returns the first slot that is free or has the tag of a mark. It begins after a slot, or at home if that is -1.
+func probe(tags []byte, mark uint64, after int) int {
+	slots := len(tags) - 8
+	at := after + 1
+	if after < 0 {
+		at = home(mark, slots)
+	}
+	for {
+		n := candidate(tags, at, tagOf(mark))
+		at += n
+		if at >= slots {
 			at = 0
-		}
-		if s := &t.slots[at]; s.mark == mark || s.mark == 0 {
-			return s
+		} else if n < 8 {
+			return at
 		}
 	}
 }
 
-// find is the slot of a key, or the free one that it would get.
-func (t *flat[K, A]) find(mark uint64, key K) *slot[K, A] {
-	for at := home(mark, len(t.slots)); ; at++ {
-		if at == len(t.slots) {
-			at = 0
+// guess appends the slot that each hash most likely has, or would get.
+func guess(to []int, tags []byte, hashes []flow.Hash) []int {
+	slots := len(tags) - 8
+	var lines [prefetch.Burst]unsafe.Pointer
+	for i, h := range hashes {
+		if ahead := i + 4*len(lines); i%len(lines) == 0 && ahead+len(lines) <= len(hashes) && slots >= touchFrom {
+			for j := range lines {
+				lines[j] = unsafe.Pointer(&tags[home(markOf(hashes[ahead+j]), slots)])
+			}
+			prefetch.Lines(&lines[0], len(lines))
 		}
-		if s := &t.slots[at]; s.mark == 0 || s.mark == mark && (s.key == key || t.floats != nil && sameKey(t.floats, s.key, key)) {
-			return s
+		at := home(markOf(h), slots)
+		n := candidate(tags, at, tagOf(markOf(h)))
+		at += n
+		if n == 8 || at >= slots {
+			at = probe(tags, markOf(h), at-1)
+		}
+		to = append(to, at)
+	}
+	return to
+}
+
+// find returns the slot of a key, or the free one that it would get.
+func (t *flat[K, A]) find(mark uint64, key K) int {
+	for at := -1; ; {
+		at = probe(t.tags, mark, at)
+		if s := &t.slots[at]; t.tags[at] == 0 || s.mark == mark && (s.key == key || t.floats != nil && sameKey(t.floats, s.key, key)) {
+			return at
 		}
 	}
 }
 
 // take gives a free slot to a key.
-func (t *flat[K, A]) take(s *slot[K, A], mark uint64, key K) {
+func (t *flat[K, A]) take(at int, mark uint64, key K) {
+	t.tags[at] = tagOf(mark)
+	s := &t.slots[at]
 	s.mark = mark
 	s.key = key
 	t.n++
@@ -85,48 +128,43 @@ const (
 	fetchAhead = 4 * fetchKeys
 )
 
-// fetch starts to load the slots of the first fetchKeys hashes.
-func (t *flat[K, A]) fetch(hashes []flow.Hash) {
-	fetchSlots(unsafe.Pointer(unsafe.SliceData(t.slots)), len(t.slots), t.slotBytes(), hashes)
+// fetch starts to load the first fetchKeys of some slots. It asks for two lines, as a slot may end in the next one.
+func (t *flat[K, A]) fetch(slots []int) {
+	var lines [fetchKeys][2]unsafe.Pointer
+	slots = slots[:min(len(slots), fetchKeys)]
+	for i, at := range slots {
+		s := &t.slots[min(at, len(t.slots)-1)]
+		lines[i][0] = unsafe.Pointer(s)
+		lines[i][1] = unsafe.Add(unsafe.Pointer(s), min(unsafe.Sizeof(*s)-1, 64))
+	}
+	prefetch.Lines(&lines[0][0], 2*len(slots))
 }
 
-// farFrom is the size in bytes from which on a table is unlikely to be in any cache.
-const farFrom = 16 << 20
-
-// fetchSlots asks for two lines for each hash, as a slot may end in the next one, and a key be in the next slot. Where a
-// line that is missing is waited for longest it asks for a third.
-func fetchSlots(first unsafe.Pointer, slots, size int, hashes []flow.Hash) {
-	lines, last := 2, slots*size-1
-	if last < touchFrom {
-		return
-	}
-	if last >= farFrom {
-		lines = 3
-	}
-	var at [3 * fetchKeys]unsafe.Pointer
-	hashes = hashes[:min(len(hashes), fetchKeys)]
-	for i, h := range hashes {
-		from := home(markOf(h), slots) * size
-		*(*[3]unsafe.Pointer)(at[i*lines:]) = [3]unsafe.Pointer{unsafe.Add(first, from), unsafe.Add(first, min(from+64, last)), unsafe.Add(first, min(from+128, last))}
-	}
-	prefetch.Lines(&at[0], lines*len(hashes))
-}
-
-func (t *flat[K, A]) slotBytes() int { return int(unsafe.Sizeof(slot[K, A]{})) }
+// slotBytes is the size of a slot with its tag.
+func (t *flat[K, A]) slotBytes() int { return int(unsafe.Sizeof(slot[K, A]{})) + 1 }
 
 // full reports whether one more key would make searches long.
-func (t *flat[K, A]) full() bool { return 8*(t.n+1) > 5*len(t.slots) }
+func (t *flat[K, A]) full() bool { return 16*(t.n+1) > 13*len(t.slots) }
 
 // size is all that the table holds.
 func (t *flat[K, A]) size() int { return len(t.slots)*t.slotBytes() + t.beside + t.besideAccs }
 
+// allocate replaces the slots with free ones.
+func (t *flat[K, A]) allocate(slots int) {
+	t.slots = prefetch.Table[slot[K, A]](slots)
+	t.tags = make([]byte, slots+8)
+	clear(t.tags) // The system would map each fresh page twice, to be read and to be written.
+}
+
 // resize moves the groups into so many slots.
 func (t *flat[K, A]) resize(slots int) {
 	old := t.slots
-	t.slots = prefetch.Table[slot[K, A]](slots)
+	t.allocate(slots)
 	for i := range old {
 		if s := &old[i]; s.mark != 0 {
-			*t.find(s.mark, s.key) = *s
+			at := t.find(s.mark, s.key)
+			t.slots[at] = *s
+			t.tags[at] = tagOf(s.mark)
 		}
 	}
 }
@@ -144,9 +182,10 @@ func (t *flat[K, A]) measure() {
 // reset empties the table, and leaves it so many slots at most.
 func (t *flat[K, A]) reset(slots int) {
 	if len(t.slots) > slots {
-		t.slots = make([]slot[K, A], slots)
+		t.allocate(slots)
 	} else {
 		clear(t.slots)
+		clear(t.tags)
 	}
 	t.n, t.beside, t.besideAccs = 0, 0, 0
 }

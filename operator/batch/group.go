@@ -86,8 +86,7 @@ type Grouper[K comparable, A any] struct {
 	host    *files
 	senders []shuffle.Sender
 	batch   flow.Batch[operator.KeyValue[K, A]]
-	check   int            // calls until accumulators are measured
-	next    []*group[K, A] // where the next keys most likely are
+	check   int // calls until accumulators are measured
 	stats   GrouperStats
 	err     error
 }
@@ -135,7 +134,7 @@ const minCheck = 256
 
 // part is the part of a hash at this depth.
 func (g *Grouper[K, A]) part(h flow.Hash) int {
-	return int(mixed(h) << (fanBits * g.depth) >> (64 - fanBits))
+	return int(uint64(h) * mixer << (fanBits * g.depth & 63) >> (64 - fanBits))
 }
 
 // Upsert returns the accumulator of a key whose hash is h, creating it if necessary. The pointer is valid until the
@@ -180,29 +179,70 @@ func (g *Grouper[K, A]) count(n int) {
 	}
 }
 
-// locate finds the groups where the next keys, of which these are the hashes, most likely are. They are
-// good until a part is written to disk, and then nil. Memory is asked for a burst at a time, some bursts before it is read.
-func (g *Grouper[K, A]) locate(hashes []flow.Hash) []*group[K, A] {
-	g.count(len(hashes))
-	to, large := g.next[:0], g.besides >= touchFrom
-	const burst, lead = prefetch.Burst, 3 * prefetch.Burst
-	var homes [burst]unsafe.Pointer
-	for i := -lead; i < len(hashes); i += burst {
-		if ahead := hashes[min(i+lead, len(hashes)):min(i+lead+burst, len(hashes))]; large {
-			for j, h := range ahead {
-				homes[j] = g.parts[g.part(h)].index.home(h)
+// mergeAll merges a batch of groups, and keeps the cursor at the current one. A key that is known, or that needs no more
+// memory, takes a single search of the index.
+func (g *Grouper[K, A]) mergeAll(ctx context.Context, hashes []flow.Hash, groups []group[K, A], cursor *operator.Cursor) error {
+	fits := false
+	for i, h := range hashes {
+		if i%prefetch.Burst == 0 {
+			g.count(min(prefetch.Burst, len(hashes)-i))
+			g.fetch(hashes[i:])
+			fits = g.mem.size()+g.besides <= g.limit
+		}
+		cursor.I = i
+		from := &groups[i]
+		if t := &g.parts[g.part(h)]; fits && t.n > 0 {
+			tag := uint64(h) * mixer >> 32
+			slots := t.index.slots
+			at := tag & uint64(len(slots)-1)
+			for min(slots[at], slots[at]>>32^tag) != 0 {
+				at = (at + 1) & uint64(len(slots)-1)
 			}
-			prefetch.Lines(&homes[0], len(ahead))
+			if slots[at] != 0 {
+				if to := t.group(uint32(slots[at])); to.Key == from.Key {
+					g.opt.Merge(&to.Value, &from.Value)
+					continue
+				}
+			} else if c := &t.chunks[len(t.chunks)-1]; g.mem.fixedKey && len(c.Values) < cap(c.Values) && !t.index.full() {
+				c.Values = append(c.Values, *from)
+				c.Hashes = append(c.Hashes, h)
+				t.n++
+				t.index.n++
+				slots[at] = tag<<32 | uint64(t.n)
+				continue
+			}
 		}
-		for _, h := range hashes[max(i, 0):min(max(i+burst, 0), len(hashes))] {
-			to = append(to, g.parts[g.part(h)].near(h))
-		}
-		if large && i >= 0 {
-			prefetch.Lines((*unsafe.Pointer)(unsafe.Pointer(&to[i])), len(to)-i)
+		if err := g.merge(ctx, h, from); err != nil {
+			return err
 		}
 	}
-	g.next = to
-	return to
+	return nil
+}
+
+// fetch starts to load the index slots for the third burst of some hashes, and the groups for the second.
+func (g *Grouper[K, A]) fetch(hashes []flow.Hash) {
+	const burst = prefetch.Burst
+	if g.besides < touchFrom || len(hashes) <= burst {
+		return
+	}
+	var lines [2 * burst]unsafe.Pointer
+	hashes = hashes[burst:min(3*burst, len(hashes))]
+	for i, h := range hashes {
+		t := &g.parts[g.part(h)]
+		if t.n == 0 {
+			continue
+		}
+		tag := uint64(h) * mixer >> 32
+		slot := &t.index.slots[tag&uint64(len(t.index.slots)-1)]
+		lines[i] = unsafe.Pointer(slot)
+		if i < burst {
+			// Without a branch: the group in the slot if its tag matches, and otherwise the first one.
+			n := *slot ^ tag<<32 - 1 // less than 1<<32 only then
+			n &= uint64(int64(n>>32-1) >> 63)
+			lines[i] = unsafe.Pointer(t.group(uint32(n) + 1))
+		}
+	}
+	prefetch.Lines(&lines[0], len(hashes))
 }
 
 func (g *Grouper[K, A]) find(ctx context.Context, h flow.Hash, key K) (*group[K, A], bool, error) {
@@ -324,7 +364,6 @@ func (g *Grouper[K, A]) evict(ctx context.Context, p int) error {
 	g.stats.Spilled += int64(t.n)
 	g.besides -= t.besides()
 	t.reset(false)
-	clear(g.next)
 	return nil
 }
 

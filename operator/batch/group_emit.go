@@ -50,7 +50,6 @@ func (g *Grouper[K, A]) emitStep(ctx context.Context, emit func(b *flow.Batch[op
 			return g.err
 		}
 	}
-	clear(g.next)
 	return nil
 }
 

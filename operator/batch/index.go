@@ -1,8 +1,6 @@
 package batch
 
 import (
-	"unsafe"
-
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/internal/base/prefetch"
 )
@@ -17,28 +15,10 @@ type index struct {
 
 // mixed mixes all bits of a hash into the high ones: the hashes of one task are alike in those
 // that chose the key group.
-func mixed(h flow.Hash) uint64 { return uint64(h) * 0x9e3779b97f4a7c15 }
+func mixed(h flow.Hash) uint64 { return uint64(h) * mixer }
 
-// first is the number of the group that a hash leads to first, mostly the only one; 0 for none.
-func (x *index) first(h flow.Hash) uint32 {
-	if len(x.slots) == 0 {
-		return 0
-	}
-	tag := mixed(h) >> 32
-	for at := tag; ; at++ {
-		if s := x.slots[at&uint64(len(x.slots)-1)]; s>>32 == tag || s == 0 {
-			return uint32(s)
-		}
-	}
-}
-
-// home is where the search for a hash begins.
-func (x *index) home(h flow.Hash) unsafe.Pointer {
-	if len(x.slots) == 0 {
-		return nil
-	}
-	return unsafe.Add(unsafe.Pointer(unsafe.SliceData(x.slots)), 8*(mixed(h)>>32&uint64(len(x.slots)-1)))
-}
+// mixer is the factor of mixed, for generic code, in which the compiler does not inline that.
+const mixer = 0x9e3779b97f4a7c15
 
 func (x *index) full() bool { return 4*(x.n+1) > 3*len(x.slots) }
 

@@ -77,9 +77,9 @@ func (p *pace) grow(t filling) (slots int, ok bool) {
 	}
 	keys := keysOf(p.round-1, int64(t.groups))
 	beside := float64(t.size-t.slots*t.slotBytes) / float64(t.groups)
-	all := keys*(2*float64(t.slotBytes)+beside) < 0.8*float64(p.memory-t.size)
+	all := keys*(slotsPerKey*float64(t.slotBytes)+beside) < 0.8*float64(p.memory-t.size)
 	if all && t.full {
-		slots = max(t.slots*3/2, int(2*keys))
+		slots = max(t.slots*3/2, int(slotsPerKey*keys))
 	}
 	need := t.size + slots*t.slotBytes // The old slots are still there.
 	if !p.gains(t.groups) && !all || need >= p.memory {
@@ -100,6 +100,9 @@ func (p *pace) next(groups int) {
 
 // firstLimit is the size at which a table has to show that it is worth more.
 const firstLimit = 4 << 20
+
+// slotsPerKey leaves room for an estimate of the keys that is a little too low.
+const slotsPerKey = 1.4
 
 // firstSlots is how many a new table has.
 const firstSlots = 8
@@ -142,7 +145,8 @@ func NewPartial[K comparable, A any](opt PartialOptions[K, A]) (*Partial[K, A], 
 		return nil, fmt.Errorf("operator/batch: groups: %w", err)
 	}
 	p := &Partial[K, A]{opt: opt, pace: pace{memory: opt.Memory, gain: opt.Gain, limit: min(opt.Memory, firstLimit), factor: 1}, check: minCheck}
-	p.table = flat[K, A]{slots: make([]slot[K, A], firstSlots), keys: keys, accs: accs, floats: floatKeys[K]()}
+	p.table = flat[K, A]{keys: keys, accs: accs, floats: floatKeys[K]()}
+	p.table.allocate(firstSlots)
 	return p, nil
 }
 
@@ -179,9 +183,9 @@ func (p *Partial[K, A]) upsert(h flow.Hash, key K) (*A, error) {
 		return p.passBy(h, key)
 	}
 	p.round++
-	s := t.find(mark, key)
-	if s.mark != 0 {
-		return &s.acc, nil
+	at := t.find(mark, key)
+	if t.tags[at] != 0 {
+		return &t.slots[at].acc, nil
 	}
 	if t.n > 0 && (t.full() || t.size() > p.limit) {
 		if err := p.full(); err != nil {
@@ -191,9 +195,10 @@ func (p *Partial[K, A]) upsert(h flow.Hash, key K) (*A, error) {
 			// This one too: in the table it would leave behind records of its key that came later.
 			return p.passBy(h, key)
 		}
-		s = t.find(mark, key)
+		at = t.find(mark, key)
 	}
-	t.take(s, mark, key)
+	t.take(at, mark, key)
+	s := &t.slots[at]
 	s.acc = p.opt.New()
 	return &s.acc, nil
 }

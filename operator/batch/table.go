@@ -140,20 +140,8 @@ func (t *table[K, A]) is(g *group[K, A], key K) bool {
 	return g.Key == key || t.mem.floats != nil && sameKey(t.mem.floats, g.Key, key)
 }
 
-// near is the group that a hash leads to first, mostly that of its key; nil if there is none.
-func (t *table[K, A]) near(h flow.Hash) *group[K, A] {
-	if n := t.index.first(h); n != 0 {
-		return t.group(n)
-	}
-	return nil
-}
-
-const (
-	// touchFrom is the size in bytes of an index from which on groups are loaded ahead.
-	touchFrom = 128 << 10
-	// touchKeys is how many are at a time.
-	touchKeys = 128
-)
+// touchFrom is the size in bytes of an index from which on groups are loaded ahead.
+const touchFrom = 128 << 10
 
 func (t *table[K, A]) add(h flow.Hash, key K) *group[K, A] {
 	last := len(t.chunks) - 1

@@ -76,6 +76,9 @@ type csvCursor[T any] struct {
 	misses int    // how often it gave up, one after the other
 	wait   int    // so many rows are left out until it is tried again
 
+	// usualRows, if set, reads the usual rows of a table into its vectors.
+	usualRows func(most int) int
+
 	// A record that is being extended: the length of its first line, with its end,
 	// the lines before it, and what of it was looked at.
 	open      bool
@@ -262,6 +265,22 @@ func (c *csvCursor[T]) run(into *operator.Records[T], max int) (rows int) {
 		c.wait--
 		return 0
 	}
+	if c.usualRows != nil {
+		rows = c.usualRows(max)
+	} else {
+		rows = c.usualRecords(into, max)
+	}
+	if rows > 0 {
+		c.misses = 0
+	} else {
+		c.misses = min(2*c.misses+1, 1000)
+		c.wait = c.misses
+	}
+	return rows
+}
+
+// usualRecords reads usual rows into structs.
+func (c *csvCursor[T]) usualRecords(into *operator.Records[T], max int) (rows int) {
 	block, values := c.ready(), into.Values
 	for ; rows < max && c.offset() < c.end; rows++ {
 		var zero T
@@ -274,12 +293,6 @@ func (c *csvCursor[T]) run(into *operator.Records[T], max int) (rows int) {
 		c.took(to)
 	}
 	into.Values = values
-	if rows > 0 {
-		c.misses = 0
-	} else {
-		c.misses = min(2*c.misses+1, 1000)
-		c.wait = c.misses
-	}
 	return rows
 }
 

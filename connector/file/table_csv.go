@@ -48,7 +48,11 @@ func (t *Table) expectedNames(path string) []string {
 
 // bind selects the columns that are read.
 func (c *csvChunks) bind(t *Table, columns []table.Column) {
-	c.columns, c.vectors, c.usual = columns, make([]table.Vector, len(columns)), nil
+	c.columns = columns
+	c.vectors = make([]table.Vector, len(columns))
+	c.reuse = !slices.ContainsFunc(columns, func(of table.Column) bool { return of.Type.Kind.Store() == table.InTexts })
+	byColumns := &csvColumns{csvChunks: c}
+	c.usualRows = byColumns.readRows
 	clear(c.table.set1)
 	clear(c.table.empty)
 	clear(c.table.fields)
@@ -57,8 +61,10 @@ func (c *csvChunks) bind(t *Table, columns []table.Column) {
 		if at < 0 || c.table.set1[at] != nil && c.table.names[at] != of.Name {
 			continue
 		}
-		c.table.set1[at] = c.setter(&c.vectors[i], &cellParser{typ: of.Type, check: t.nestedCheck(of.Type), inferred: !t.declared && !t.overridden[of.Name],
-			layouts: t.layouts[of.Name], numerals: numerals{decimal: t.set.decimal}})
+		parser := &cellParser{typ: of.Type, check: t.nestedCheck(of.Type), inferred: !t.declared && !t.overridden[of.Name],
+			layouts: t.layouts[of.Name], numerals: numerals{decimal: t.set.decimal}}
+		c.table.set1[at] = c.setter(&c.vectors[i], parser)
+		byColumns.add(at, &c.vectors[i], parser)
 		if of.Type.Kind == table.Text && !slices.Contains(t.set.nulls, "") {
 			c.table.empty[at] = func(p unsafe.Pointer, _ string) error {
 				c.vectors[i].Nulls[c.row(p)] = false

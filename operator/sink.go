@@ -67,6 +67,26 @@ func (in *sinkInlet[T]) Receive(b *flow.Batch[T]) error {
 	return in.s.bad.flush()
 }
 
+// Borrows reports whether the writer accepts the lent chunks of SQL's operators.
+func (in *sinkInlet[T]) Borrows() bool {
+	w, ok := in.writer.(interface{ BorrowsChunks() bool })
+	return ok && w.BorrowsChunks()
+}
+
+// Writer returns the writer of an open sink, in which a chained operator may find a faster way than Write.
+func (in *sinkInlet[T]) Writer() any { return in.writer }
+
+// Bypass is like Receive for a number of records that write passes to the writer in such a way.
+func (in *sinkInlet[T]) Bypass(records int, write func() error) error {
+	in.s.cursor.EnterNote(func() string { return "a batch of rows" })
+	in.s.count(records)
+	if err := write(); err != nil {
+		return external(err)
+	}
+	in.s.cursor.LeaveNote()
+	return in.s.bad.flush()
+}
+
 // recordError is an error of one record of a batch.
 type recordError struct {
 	error

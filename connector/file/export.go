@@ -16,6 +16,7 @@ import (
 
 	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/connector/confine"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/table"
 )
 
@@ -29,6 +30,7 @@ type Export struct {
 	buffer  *bufio.Writer
 	pack    io.WriteCloser
 	encoder encoder[connector.Row]
+	allRows []int32 // 0, 1, 2 and so on
 
 	// Parquet and Avro need the scale of a numeric. For the columns in unscaled it is that of the first rows, which are held back.
 	unscaled  []int
@@ -96,6 +98,11 @@ func (o *tableOptions) prepareExport() (err error) {
 
 // Write adds all rows of a chunk.
 func (e *Export) Write(c *table.Chunk) error {
+	if to, ok := e.encoder.(*chunkEncoder); ok {
+		return e.writeVectors(to, c)
+	}
+	owned := vector.Own(c)
+	c = &owned
 	for i := range c.Rows {
 		row := connector.RowOf(e.columns, c, i)
 		if err := e.fitScales(c, i); err != nil {
@@ -113,16 +120,40 @@ func (e *Export) Write(c *table.Chunk) error {
 	return e.flush()
 }
 
+// writeVectors adds a chunk to a Parquet file that has begun.
+func (e *Export) writeVectors(to *chunkEncoder, c *table.Chunk) error {
+	rows := c.Chosen
+	if rows == nil || !c.Lent {
+		for len(e.allRows) < c.Rows {
+			e.allRows = append(e.allRows, int32(len(e.allRows)))
+		}
+		rows = e.allRows[:c.Rows]
+	}
+	for i := 0; i < len(rows) && e.unscaled != nil; i++ {
+		if err := e.fitScales(c, int(rows[i])); err != nil {
+			return err
+		}
+	}
+	for len(rows) > 0 {
+		n, err := to.encodeSome(c, rows)
+		if err != nil {
+			return e.failed(err)
+		}
+		rows = rows[n:]
+	}
+	return nil
+}
+
 // fitScales widens the scales for a row or, once the file has begun, rejects a row that would be rounded.
 func (e *Export) fitScales(c *table.Chunk, row int) error {
 	for _, i := range e.unscaled {
 		t := &e.columns[i].Type
-		n := c.Columns[i].Numbers[row]
+		n := vector.NumberAt(&c.Columns[i], row)
 		switch {
 		case c.Columns[i].Null(row):
 		case e.encoder == nil && n.Scale <= table.MaxDigits:
 			t.Scale = max(t.Scale, int(n.Scale))
-		case int(n.Plain().Scale) > t.Scale:
+		case int(n.Scale) > t.Scale && int(n.Plain().Scale) > t.Scale:
 			return fmt.Errorf("the column %q has the value %s, but Parquet needs one scale for all rows, and the first rows have %d: "+
 				"cast it to a type such as numeric(38,10)", e.columns[i].Name, n, t.Scale)
 		}
@@ -139,6 +170,11 @@ func (e *Export) flush() (err error) {
 		err = e.encoder.encode(&e.held[i])
 	}
 	e.held = e.held[:0]
+	return e.failed(err)
+}
+
+// failed describes an error of the encoder, which may be nil.
+func (e *Export) failed(err error) error {
 	if errors.Is(err, table.ErrDigits) {
 		err = fmt.Errorf("%w; cast it to a type such as numeric(38,10)", err)
 	}

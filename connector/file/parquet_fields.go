@@ -163,6 +163,9 @@ func (c *parquetRows) add(col *parquetColumn) (err error) {
 	c.columns = append(c.columns, col)
 	if col.values, err = c.footer.Column(c.in, col.index); err == nil {
 		col.values.Use(c.buffers)
+		if col.text {
+			col.values.InPlace() // The strings are copied while their part of the page is in the cache.
+		}
 	}
 	return err
 }

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"unsafe"
 
 	"github.com/weirflow/weir/checkpoint/store/object"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/flow/layout"
+	"github.com/weirflow/weir/internal/base/kernel"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
 
@@ -298,8 +300,8 @@ func (c *parquetRows) choose(n int) error {
 		c.memory = make([]uint32, rowsPerLook)
 	}
 	keep := c.keep[:n]
-	for i := range keep {
-		keep[i] = true
+	for set := copy(keep, []bool{true}); set < n; set *= 2 {
+		copy(keep[set:], keep[:set])
 	}
 	for _, col := range c.columns {
 		if !col.early() {
@@ -314,15 +316,8 @@ func (c *parquetRows) choose(n int) error {
 		}
 	}
 	c.leaveOut(keep)
-	chosen := c.memory[:n]
-	k := 0
-	for i, ok := range keep {
-		chosen[k] = uint32(i)
-		if ok {
-			k++
-		}
-	}
-	c.chosen = chosen[:k]
+	indexes := unsafe.Slice((*int32)(unsafe.Pointer(unsafe.SliceData(c.memory))), n)
+	c.chosen = c.memory[:kernel.SelectFlags(indexes, keep, true)]
 	return nil
 }
 
@@ -359,10 +354,7 @@ func (c *parquetRows) fill(into *layout.Slice, room int) error {
 	}
 	records := n
 	if c.tested {
-		records = 0
-		for records < min(room, len(c.chosen)) && int(c.chosen[records]) < c.seen+n {
-			records++
-		}
+		records, _ = slices.BinarySearch(c.chosen[:min(room, len(c.chosen))], uint32(c.seen+n))
 		n = int(c.chosen[records-1]) + 1 - c.seen
 	}
 	if err := c.make(into, n, records); err != nil {

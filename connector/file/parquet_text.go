@@ -4,6 +4,7 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/weirflow/weir/internal/base/kernel"
 	"github.com/weirflow/weir/internal/format/parquet"
 )
 
@@ -20,7 +21,7 @@ var empty = unsafe.String(new(byte), 0)
 func (c *parquetColumn) share(v *parquet.Values, n int, p unsafe.Pointer, stride uintptr) {
 	if c.entries != v.Entries {
 		c.entries = v.Entries
-		c.shared = make([]string, len(v.Texts))
+		c.shared = append(c.shared[:0], make([]string, len(v.Texts))...)
 	}
 	shared := c.shared
 	nulls := v.Nulls
@@ -80,13 +81,12 @@ type keptColumn struct {
 	*parquetColumn
 	v     *parquet.Values
 	rows  []string // the texts, where each row has its own
-	check bool     // one may not be in UTF-8
 	plain bool     // the field is a string
 }
 
 // want has the texts of a column copied.
 func (k *keeper) want(c *parquetColumn, v *parquet.Values) {
-	kept := keptColumn{parquetColumn: c, v: v, check: c.utf8 && !v.ASCII, plain: c.field.typ != bytesType && !c.field.pointer}
+	kept := keptColumn{parquetColumn: c, v: v, plain: c.field.typ != bytesType && !c.field.pointer}
 	if v.Nulls == nil && v.At == nil {
 		kept.rows = v.Texts
 	}
@@ -133,8 +133,24 @@ func (k *keeper) keep(n int, p unsafe.Pointer, stride uintptr) {
 		}
 		var kept strings.Builder // which does not clear its memory first
 		kept.Grow(size)
-		for ; i < end; i++ {
-			k.put(i, &kept, unsafe.Add(p, uintptr(i)*stride))
+		for row := i; row < end; row++ {
+			k.put(row, &kept, unsafe.Add(p, uintptr(row)*stride))
+		}
+		if !kernel.ASCII(kept.String()) {
+			k.validate(i, end)
+		}
+		i = end
+	}
+}
+
+// validate reports the strings of a range of records that are not valid UTF-8.
+func (k *keeper) validate(from, to int) {
+	for i := from; i < to; i++ {
+		for j := range k.columns {
+			c := &k.columns[j]
+			if text, _ := c.text(i); c.utf8 && !validText(text) {
+				c.tell(i, &c.field, text)
+			}
 		}
 	}
 }
@@ -146,9 +162,6 @@ func (k *keeper) put(i int, kept *strings.Builder, p unsafe.Pointer) {
 		text, some := c.text(i)
 		if !some {
 			continue
-		}
-		if c.check && !validText(text) {
-			c.tell(i, &c.field, text)
 		}
 		from := kept.Len()
 		kept.WriteString(text)

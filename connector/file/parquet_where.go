@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/weirflow/weir/flow"
+	"github.com/weirflow/weir/internal/base/kernel"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
@@ -26,15 +27,14 @@ type columnTest struct {
 	entries *parquet.Slices // the dictionary that known is of
 	known   []bool
 	flat    []bool
+	before  []bool
+	passed  []int32
 }
 
 // keep clears what rows have in keep if they do not meet the condition.
 func (t *columnTest) keep(v *parquet.Values, keep []bool) {
 	if v.Entries != nil {
-		known := t.ofEntries(v.Entries)
-		for i, at := range v.At[:len(keep)] {
-			keep[i] = keep[i] && known[at]
-		}
+		t.keepCodes(v.At[:len(keep)], t.ofEntries(v.Entries), keep)
 		return
 	}
 	if cap(t.flat) < len(keep) {
@@ -47,6 +47,16 @@ func (t *columnTest) keep(v *parquet.Values, keep []bool) {
 			ok = t.null
 		}
 		keep[i] = keep[i] && ok
+	}
+}
+
+// keepCodes is keep for the rows of a dictionary page. It costs little for the rows that fail.
+func (t *columnTest) keepCodes(codes []uint32, known, keep []bool) {
+	t.passed = slices.Grow(t.passed[:0], len(codes))[:len(codes)]
+	t.before = append(t.before[:0], keep...)
+	clear(keep)
+	for _, row := range t.passed[:kernel.SelectCodes(t.passed, codes, known)] {
+		keep[row] = t.before[row]
 	}
 }
 

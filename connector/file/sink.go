@@ -184,6 +184,7 @@ type Sink[T any] struct {
 	partition func(T) string
 	encoder   func(w io.Writer) (encoder[T], error)
 	texts     *texts // nil where any bytes are good
+	chunks    bool   // the encoder is a chunkEncoder
 	err       error
 }
 
@@ -321,3 +322,11 @@ const (
 	maxPartition = 200
 	maxFolder    = 255
 )
+
+// roll finishes a part that has reached its size.
+func (w *writer[T]) roll(p *part[T]) error {
+	if p.out.n+int64(p.buf.Buffered())+p.enc.buffered() < w.sink.set.rollSize {
+		return nil
+	}
+	return w.finish(p)
+}

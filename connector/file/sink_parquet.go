@@ -6,6 +6,7 @@ import (
 	"io"
 	"reflect"
 	"runtime/debug"
+	"sync"
 	"time"
 	"unsafe"
 
@@ -108,9 +109,14 @@ func (e *parquetEncoder[T]) add(p unsafe.Pointer, n int) error {
 			return err
 		}
 	}
+	return e.added(largeAtOnce)
+}
+
+// added ends the row group if it is full. If the last rows had more than large bytes, fewer are taken next.
+func (e *parquetEncoder[T]) added(large int64) error {
 	before := e.held
 	e.held = e.w.Buffered()
-	if large := e.held-before > largeAtOnce; large {
+	if e.held-before > large {
 		e.some = max(1, e.some/8)
 	} else {
 		e.some = min(2*e.some, mostAtOnce)
@@ -149,11 +155,13 @@ func adderOf(f field) (parquet.Schema, columnAdder) {
 	}
 	switch kindOf(f.typ) {
 	case reflect.String:
-		return parquet.Schema{Physical: parquet.Bytes, Meaning: parquet.Text}, adder(f, func(c *parquet.ColumnWriter, v *string) error { return c.Text(*v) })
+		return parquet.Schema{Physical: parquet.Bytes, Meaning: parquet.Text},
+			gathered(f, (*parquet.ColumnWriter).Texts, func(c *parquet.ColumnWriter, v *string) error { return c.Text(*v) })
 	case reflect.Bool:
 		return parquet.Schema{Physical: parquet.Bool}, adder(f, func(c *parquet.ColumnWriter, v *bool) error { return c.Bool(*v) })
 	case reflect.Int64:
-		return parquet.Schema{Physical: parquet.Int64}, adder(f, func(c *parquet.ColumnWriter, v *int64) error { return c.Int64(*v) })
+		return parquet.Schema{Physical: parquet.Int64},
+			gathered(f, (*parquet.ColumnWriter).Numbers, func(c *parquet.ColumnWriter, v *int64) error { return c.Int64(*v) })
 	case reflect.Int32:
 		return parquet.Schema{Physical: parquet.Int32}, adder(f, func(c *parquet.ColumnWriter, v *int32) error { return c.Int32(*v) })
 	case reflect.Int16:
@@ -180,6 +188,23 @@ func adderOf(f field) (parquet.Schema, columnAdder) {
 // integer is for types that are stored in 32 bits.
 func integer[N int8 | int16 | uint8 | uint16 | uint32](f field, m parquet.Meaning, bits int) (parquet.Schema, columnAdder) {
 	return parquet.Schema{Physical: parquet.Int32, Meaning: m, Bits: bits}, adder(f, func(c *parquet.ColumnWriter, v *N) error { return c.Int32(int32(*v)) })
+}
+
+// gathered is like adder, but passes the values of many records to addAll at once.
+func gathered[V any](f field, addAll func(*parquet.ColumnWriter, []V, []bool) error, add func(*parquet.ColumnWriter, *V) error) columnAdder {
+	each := adder(f, add)
+	scratch := &sync.Pool{New: func() any { return new([mostAtOnce]V) }} // Subtasks share the adder.
+	return func(c *parquet.ColumnWriter, p unsafe.Pointer, n int, stride uintptr) error {
+		if f.pointer || n < 8 {
+			return each(c, p, n, stride)
+		}
+		values := scratch.Get().(*[mostAtOnce]V)
+		defer scratch.Put(values)
+		for i := range values[:n] {
+			values[i] = *(*V)(f.at(p, i, stride))
+		}
+		return addAll(c, values[:n], nil)
+	}
 }
 
 func adder[V any](f field, add func(*parquet.ColumnWriter, *V) error) columnAdder {

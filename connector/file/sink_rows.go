@@ -1,7 +1,6 @@
 package file
 
 import (
-	"encoding/binary"
 	"fmt"
 	"io"
 	"math"
@@ -70,26 +69,29 @@ func parquetRowSink(s *Sink[connector.Row], columns []table.Column, nested bool)
 		if err != nil {
 			return nil, err
 		}
+		chunks := &chunkEncoder{parquetEncoder: e}
 		for field, i := range written {
-			add := valueAdder(&columns[i])
-			flat := fields[field].Fields == nil
-			if !flat {
-				shred := nestedAdder(e.w, field, columns[i])
-				add = func(_ *parquet.ColumnWriter, v *connector.Value) error { return shred(v) }
+			leaf := e.w.Leaf(field)
+			addValue := valueAdder(&columns[i])
+			add := func(v *connector.Value) error {
+				if v.Null {
+					return leaf.Null()
+				}
+				return addValue(leaf, v)
 			}
-			e.adders = append(e.adders, func(c *parquet.ColumnWriter, p unsafe.Pointer, n int, _ uintptr) (err error) {
+			if fields[field].Fields != nil {
+				add = nestedAdder(e.w, field, columns[i])
+			}
+			chunks.columns = append(chunks.columns, chunkColumn{Column: columns[i], index: i, leaf: leaf, add: add})
+			e.adders = append(e.adders, func(_ *parquet.ColumnWriter, p unsafe.Pointer, n int, _ uintptr) (err error) {
 				rows := unsafe.Slice((*connector.Row)(p), n)
 				for j := 0; j < n && err == nil; j++ {
-					if v := &rows[j][i]; v.Null && flat {
-						err = c.Null()
-					} else {
-						err = add(c, v)
-					}
+					err = add(&rows[j][i])
 				}
 				return err
 			})
 		}
-		return e, nil
+		return chunks, nil
 	}
 	return nil
 }
@@ -183,9 +185,6 @@ func parsedAdder(of *table.Column) func(*parquet.ColumnWriter, *connector.Value)
 		case t.Digits <= inInt64:
 			return c.Int64(int64(one.Numbers[0].Low))
 		}
-		var units [16]byte
-		binary.BigEndian.PutUint64(units[:], uint64(one.Numbers[0].High))
-		binary.BigEndian.PutUint64(units[8:], one.Numbers[0].Low)
-		return c.Text(string(units[len(units)-bytesFor(t.Digits):]))
+		return addWideDecimal(c, one.Numbers[0], bytesFor(t.Digits))
 	}
 }

@@ -67,6 +67,7 @@ func (o *tableOptions) sink(all []table.Column) (*Sink[connector.Row], error) {
 		err = avroRowSink(s, columns)
 	default:
 		err = parquetRowSink(s, columns, true)
+		s.chunks = keys == nil
 	}
 	if begin := s.encoder; keys != nil {
 		s.partition = func(row connector.Row) string { return partitionPath(all, keys, row) }

@@ -9,11 +9,11 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
-	"github.com/weirflow/weir/internal/base/octets"
+	"github.com/weirflow/weir/internal/base/kernel"
 )
 
 // validText reports whether a text is in UTF-8. Most are ASCII, which is told sooner.
-func validText(s string) bool { return octets.ASCII(s) || utf8.ValidString(s) }
+func validText(s string) bool { return kernel.ASCII(s) || utf8.ValidString(s) }
 
 // texts finds what is not in UTF-8 in records of one type. A Go string may hold any bytes; those of CSV, JSON, Avro
 // and Parquet are UTF-8, and whoever reads a file with another one refuses all of it, or shows something else

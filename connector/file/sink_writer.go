@@ -146,10 +146,8 @@ func (w *writer[T]) Write(b *flow.Batch[T]) error {
 		}
 		p.records += int64(n)
 		i += n
-		if p.out.n+int64(p.buf.Buffered())+p.enc.buffered() >= w.sink.set.rollSize {
-			if err := w.finish(p); err != nil {
-				return err
-			}
+		if err := w.roll(p); err != nil {
+			return err
 		}
 	}
 	w.count()

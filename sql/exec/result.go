@@ -20,6 +20,9 @@ var ErrEnough = errors.New("exec: the query has all its rows")
 // Result passes the rows of a job in this process to a function, as they arrive. It buffers nothing. It applies a LIMIT
 // and OFFSET without ORDER BY, so that it can end the job early.
 type Result struct {
+	// Lends makes the function receive lent chunks with a selection vector, instead of copies.
+	Lends bool
+
 	limit *logical.Sort // nil if the plan has no Limit operator
 	each  func(*table.Chunk) error
 
@@ -63,7 +66,7 @@ func (r *Result) add(c *table.Chunk) error {
 		complete = l.Limit >= 0 && r.mu.received >= l.Offset+l.Limit
 	}
 	if len(rows) > 0 {
-		if err := r.each(compact(c, rows, width)); err != nil {
+		if err := r.each(r.part(c, rows, width)); err != nil {
 			return err
 		}
 	}
@@ -71,6 +74,14 @@ func (r *Result) add(c *table.Chunk) error {
 		return ErrEnough
 	}
 	return nil
+}
+
+// part returns some rows of the first columns of a chunk.
+func (r *Result) part(c *table.Chunk, rows []int32, width int) *table.Chunk {
+	if r.Lends {
+		return &table.Chunk{Rows: c.Rows, Chosen: rows, Columns: c.Columns[:width], Gone: c.Gone, Lent: true}
+	}
+	return compact(c, rows, width)
 }
 
 // compact copies some rows of the first columns of a chunk.
@@ -114,6 +125,9 @@ func (w resultWriter) Write(b *flow.Batch[table.Chunk]) error {
 	}
 	return nil
 }
+
+// BorrowsChunks lets the sink receive lent chunks.
+func (w resultWriter) BorrowsChunks() bool { return w.r.Lends }
 
 func (resultWriter) Idle() error                          { return nil }
 func (resultWriter) Prepare(flow.Barrier) ([]byte, error) { return nil, nil }

@@ -38,6 +38,7 @@ func (n *Session) query(ctx context.Context, q *parse.Query, to Output, zone str
 func (n *Session) runQuery(ctx context.Context, p *physical.Plan, to Output, profile *profile) error {
 	sink := p.Sinks()[0]
 	result := exec.ResultOf(sink, to.Rows)
+	_, result.Lends = to.(exportOutput)
 	o := host.Options{Job: host.NewRun("sql")}
 	if profile != nil {
 		o.Registry = &profile.registry

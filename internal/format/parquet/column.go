@@ -50,7 +50,6 @@ type Column struct {
 	// skipped is the number of rows that Skip has passed and that are not decoded yet: of the page in hand, or else of the
 	// next page.
 	skipped int
-	ascii   bool // its texts are, as far as one can tell at a glance
 
 	nested *leafReader // reads the levels instead, if the column is read as part of a nested row
 	levels hybrid      // 1 where a row has a value
@@ -87,7 +86,7 @@ func (c *Column) Use(m *Memory) {
 	c.scratch = &m.scratch
 }
 
-// InPlace makes Take return numbers that are parts of their page and must not be modified, and leave [Values.ASCII] unset.
+// InPlace makes Take return numbers that are parts of their page and must not be modified.
 // Large pages are then decompressed piece by piece.
 func (c *Column) InPlace() { c.inPlace = true }
 
@@ -237,7 +236,6 @@ func (c *Column) take(n int) (err error) {
 	v.Nulls = nil
 	v.At = nil
 	v.Entries = nil
-	v.ASCII = c.ascii
 	some := n
 	if c.schema.Optional && !c.levels.same(n, 1) {
 		if some, err = c.levels.bitmap(Resize(c.memory, &c.scratch.present, n/8+8), n); err != nil {

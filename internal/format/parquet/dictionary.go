@@ -3,6 +3,7 @@ package parquet
 import (
 	"encoding/binary"
 	"hash/maphash"
+	"math/bits"
 )
 
 // dictionary numbers different values in the order in which they come.
@@ -45,7 +46,7 @@ func (d *dictionary) entry(i uint32) []byte {
 // number finds or adds a number by its bits.
 func (d *dictionary) number(v uint64) (i uint32, fresh bool) {
 	mask := uint64(len(d.slots) - 1)
-	for at := mix(v) & mask; ; at = (at + 1) & mask {
+	for at := d.home(v); ; at = (at + 1) & mask {
 		s := d.slots[at]
 		if s == 0 {
 			d.bytes = appendNumber(d.bytes, v, d.width)
@@ -64,11 +65,10 @@ func (d *dictionary) numberAt(i uint32) uint64 {
 	return binary.LittleEndian.Uint64(d.bytes[8*i:])
 }
 
-// mix spreads a number over all bits.
-func mix(v uint64) uint64 {
-	v ^= v >> 32
-	v *= 0x9e3779b97f4a7c15
-	return v ^ v>>29
+// home is the first slot to try for a number. With Fibonacci hashing, the numbers of a small range rarely collide.
+func (d *dictionary) home(v uint64) uint64 {
+	at, _ := bits.Mul64((v^v>>32)*0x9e3779b97f4a7c15, uint64(len(d.slots)))
+	return at
 }
 
 // text finds or adds a text.
@@ -78,6 +78,7 @@ func (d *dictionary) text(v string) (i uint32, fresh bool) {
 		s := d.slots[at]
 		if s == 0 {
 			d.starts = append(d.starts, uint32(len(d.bytes)))
+			d.bytes = grow(d.bytes, 4+len(v))[:len(d.bytes)] // append would grow it in many small steps
 			if d.fixed == 0 {
 				d.bytes = binary.LittleEndian.AppendUint32(d.bytes, uint32(len(v)))
 			}
@@ -114,7 +115,7 @@ func (d *dictionary) grow() {
 	for i := range uint32(d.n) {
 		var at uint64
 		if d.width > 0 {
-			at = mix(d.numberAt(i)) & mask
+			at = d.home(d.numberAt(i))
 		} else {
 			at = maphash.Bytes(d.seed, d.textAt(i)) & mask
 		}

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/bits"
-
-	"github.com/weirflow/weir/internal/base/kernel"
 )
 
 // pageHeader is what stands before a page.
@@ -202,8 +200,6 @@ func (c *Column) begin() error {
 	if err != nil {
 		return err
 	}
-	// Lengths between plain texts are no letters, but look like some where no text has 128 bytes.
-	c.ascii = !c.inPlace && c.schema.Meaning == Text && !h.indexed() && h.encoding != encDeltaBytes && kernel.ASCII(text(body))
 	if h.indexed() {
 		c.decode = nil
 		c.places = hybrid{}

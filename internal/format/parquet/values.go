@@ -21,8 +21,6 @@ type Values struct {
 	// is the i-th. A row without a value has zero there.
 	At []uint32
 	Slices
-	// ASCII says that all Texts are: they need not be looked at for what is not UTF-8.
-	ASCII bool
 	// Entries is set where the slices are a dictionary, whose last entry is the zero of rows without
 	// a value. Each dictionary has another address, by which one can keep what was made of its values.
 	Entries *Slices
@@ -32,7 +30,6 @@ type Values struct {
 func (v *Values) Only(rows []uint32, into *Values) {
 	at, nulls := into.At[:0], into.Nulls[:0]
 	into.Slices = v.Slices
-	into.ASCII = v.ASCII
 	into.Entries = v.Entries
 	if v.At == nil {
 		at = append(at, rows...)

@@ -4,7 +4,10 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"slices"
 	"strings"
+
+	"github.com/klauspost/compress/s2"
 )
 
 const (
@@ -28,29 +31,28 @@ type ColumnWriter struct {
 
 	// Of the row group.
 	rows    int64
-	out     []byte // pages that are packed, with gaps between them
-	pages   []span // of out
+	out     pageBuffer
 	chunk   writtenChunk
 	entries dictionary
 	direct  bool // what follows is not put into the dictionary
 	bounds  bounds
+	// translated has the index in entries, plus 1, of each entry of the caller's dictionary with the id source.
+	translated []uint32
+	source     uint64
 
 	// useless is in how many row groups one after the other a dictionary was of no use: as many, up to 8, are written
 	// without trying. untried is how many of these are left.
 	useless, untried int
 
 	// Of the page.
-	levels  []uint32 // of optional columns: 1 where a row has a value
-	filled  int      // rows with a value
+	pending int      // rows
+	levels  []uint32 // 1 where a row has a value; omitted after the last NULL
 	indexes []uint32 // into the dictionary
 	values  []byte   // plain, where there are no indexes
 	truths  int      // bits of values that are taken
 
 	body []byte
 }
-
-// span is a part of a slice.
-type span struct{ from, to int }
 
 // headerRoom is more than the header of a page takes: five numbers and a list of three, of five bytes each at most.
 const headerRoom = 64
@@ -73,8 +75,8 @@ func newColumnWriter(s Schema, codec Codec) *ColumnWriter {
 
 func (c *ColumnWriter) reset() {
 	c.rows = 0
-	c.out = c.out[:0]
-	c.pages = c.pages[:0]
+	c.out.reset()
+	c.translated = c.translated[:0]
 	c.chunk = writtenChunk{}
 	c.bounds = bounds{}
 	c.direct = c.schema.Physical == Bool || c.untried > 0
@@ -94,27 +96,43 @@ func (c *ColumnWriter) wholeRows() int64 {
 }
 
 func (c *ColumnWriter) buffered() int64 {
-	return int64(len(c.out) + len(c.values) + 4*len(c.indexes) + len(c.entries.bytes))
+	return int64(c.out.bytes + len(c.values) + 4*len(c.indexes) + len(c.entries.bytes))
 }
 
-// row ends a row, and the page if it is full.
-func (c *ColumnWriter) row(level uint32) error {
-	c.rows++
-	c.chunk.nulls += 1 - int64(level)
-	c.filled += int(level)
-	n := c.filled
-	if c.schema.Optional {
-		c.levels = append(c.levels, level)
-		n = len(c.levels)
-	}
-	if n >= pageRows || len(c.values) >= pageBytes || !c.direct && len(c.entries.bytes) >= maxDictionary {
-		return c.page(n)
+// endRows ends n rows, and the page if it is full.
+func (c *ColumnWriter) endRows(n int) error {
+	c.rows += int64(n)
+	c.pending += n
+	if c.pending >= pageRows || len(c.values) >= pageBytes || !c.direct && len(c.entries.bytes) >= maxDictionary {
+		return c.page()
 	}
 	return nil
 }
 
+// completeLevels adds the levels that were omitted.
+func (c *ColumnWriter) completeLevels() {
+	for len(c.levels) < c.pending {
+		c.levels = append(c.levels, 1)
+	}
+}
+
+// appendFlatLevels appends the definition levels of the page, which are one run if it has no NULLs.
+func (c *ColumnWriter) appendFlatLevels(b []byte) []byte {
+	if len(c.levels) > 0 {
+		c.completeLevels()
+		return appendLevels(b, c.levels, 1)
+	}
+	run := append(binary.AppendUvarint(nil, uint64(c.pending)<<1), 1)
+	return append(binary.LittleEndian.AppendUint32(b, uint32(len(run))), run...)
+}
+
 // Null adds a row without a value.
-func (c *ColumnWriter) Null() error { return c.row(0) }
+func (c *ColumnWriter) Null() error {
+	c.completeLevels()
+	c.levels = append(c.levels, 0)
+	c.chunk.nulls++
+	return c.endRows(1)
+}
 
 // Bool adds a truth value.
 func (c *ColumnWriter) Bool(v bool) error {
@@ -125,61 +143,52 @@ func (c *ColumnWriter) Bool(v bool) error {
 		c.values[len(c.values)-1] |= 1 << (c.truths & 7)
 	}
 	c.truths++
-	return c.row(1)
+	return c.endRows(1)
 }
 
 // Int32 adds a number.
-func (c *ColumnWriter) Int32(v int32) error {
-	if c.schema.Meaning == Unsigned {
-		return c.number(uint64(uint32(v)), uint64(uint32(v)))
-	}
-	return c.number(uint64(uint32(v)), uint64(v)^1<<63)
-}
+func (c *ColumnWriter) Int32(v int32) error { return c.number(uint64(uint32(v))) }
 
 // Int64 adds a number.
-func (c *ColumnWriter) Int64(v int64) error {
-	if c.schema.Meaning == Unsigned {
-		return c.number(uint64(v), uint64(v))
-	}
-	return c.number(uint64(v), uint64(v)^1<<63)
-}
+func (c *ColumnWriter) Int64(v int64) error { return c.number(uint64(v)) }
 
 // Float adds a number.
-func (c *ColumnWriter) Float(v float32) error {
-	return c.number(uint64(math.Float32bits(v)), rankOf(float64(v)))
-}
+func (c *ColumnWriter) Float(v float32) error { return c.number(uint64(math.Float32bits(v))) }
 
 // Double adds a number.
-func (c *ColumnWriter) Double(v float64) error { return c.number(math.Float64bits(v), rankOf(v)) }
+func (c *ColumnWriter) Double(v float64) error { return c.number(math.Float64bits(v)) }
 
-// noRank is that of what is neither more nor less than anything.
-const noRank = math.MaxUint64
-
-// rankOf orders floats as unsigned numbers.
-func rankOf(v float64) uint64 {
-	b := math.Float64bits(v)
-	switch {
-	case v != v:
-		return noRank
-	case b>>63 == 1:
-		return ^b
+// bound extends the bounds to a value, which is given by its bits.
+func (c *ColumnWriter) bound(v uint64) {
+	sign := uint64(1) << (8*c.width - 1)
+	switch p := c.schema.Physical; {
+	case c.schema.Meaning == Unsigned:
+		c.bounds.number(v, v)
+	case p == Float && math.IsNaN(float64(math.Float32frombits(uint32(v)))), p == Double && math.IsNaN(math.Float64frombits(v)):
+	case p == Int32 || p == Int64 || v < sign:
+		c.bounds.number(v, v^sign)
+	default: // a negative float
+		c.bounds.number(v, ^v&(sign-1))
 	}
-	return b | 1<<63
 }
 
-// number adds a value by its bits. rank orders the values of the column.
-func (c *ColumnWriter) number(v, rank uint64) error {
+// number adds a value by its bits.
+func (c *ColumnWriter) number(v uint64) error {
 	if c.direct {
-		c.bounds.number(v, rank)
+		c.bound(v)
 		c.values = appendNumber(c.values, v, c.width)
-		return c.row(1)
+	} else {
+		c.indexes = append(c.indexes, c.indexOfNumber(v))
 	}
+	return c.endRows(1)
+}
+
+func (c *ColumnWriter) indexOfNumber(v uint64) uint32 {
 	i, fresh := c.entries.number(v)
 	if fresh {
-		c.bounds.number(v, rank)
+		c.bound(v)
 	}
-	c.indexes = append(c.indexes, i)
-	return c.row(1)
+	return i
 }
 
 func appendNumber(b []byte, v uint64, width int) []byte {
@@ -192,28 +201,41 @@ func appendNumber(b []byte, v uint64, width int) []byte {
 // Text adds the bytes of a value.
 func (c *ColumnWriter) Text(v string) error {
 	if c.direct {
-		c.bounds.text(v)
-		if c.schema.Physical == Bytes {
-			c.values = binary.LittleEndian.AppendUint32(c.values, uint32(len(v)))
-		}
-		c.values = append(c.values, v...)
-		return c.row(1)
+		c.plainText(v)
+	} else {
+		c.indexes = append(c.indexes, c.indexOfText(v))
 	}
+	return c.endRows(1)
+}
+
+func (c *ColumnWriter) plainText(v string) {
+	c.bounds.text(v)
+	if cap(c.values)-len(c.values) < 4+len(v) { // append would grow it in many small steps
+		c.values = grow(c.values, 4+len(v))[:len(c.values)]
+	}
+	if c.schema.Physical == Bytes {
+		c.values = binary.LittleEndian.AppendUint32(c.values, uint32(len(v)))
+	}
+	c.values = append(c.values, v...)
+}
+
+func (c *ColumnWriter) indexOfText(v string) uint32 {
 	i, fresh := c.entries.text(v)
 	if fresh {
 		c.bounds.text(v)
 	}
-	c.indexes = append(c.indexes, i)
-	return c.row(1)
+	return i
 }
 
 // page ends the page in hand, which has some rows.
-func (c *ColumnWriter) page(rows int) error {
+func (c *ColumnWriter) page() error {
+	rows := c.pending
 	if rows == 0 {
 		return nil
 	}
 	if len(c.indexes) > 0 && !c.chunk.dictionary && 2*c.entries.n > len(c.indexes) {
 		// The first page has hardly a value twice: it is written without the dictionary.
+		c.values = slices.Grow(c.values, len(c.entries.bytes))
 		for _, i := range c.indexes {
 			c.values = append(c.values, c.entries.entry(i)...)
 		}
@@ -226,7 +248,7 @@ func (c *ColumnWriter) page(rows int) error {
 	if c.nested != nil {
 		b = c.nested.flush(b)
 	} else if c.schema.Optional {
-		b = appendLevels(b, c.levels, 1)
+		b = c.appendFlatLevels(b)
 	}
 	var page []byte
 	encoding := int32(encPlain)
@@ -261,39 +283,35 @@ func (c *ColumnWriter) page(rows int) error {
 	c.levels = c.levels[:0]
 	c.indexes = c.indexes[:0]
 	c.values = c.values[:0]
-	c.filled = 0
+	c.pending = 0
 	c.truths = 0
 	c.direct = c.direct || len(c.entries.bytes) >= maxDictionary
 	return nil
 }
 
 // pack puts a page behind the others. Its header says how long it is packed, and so is written last, into the room before it.
-func (c *ColumnWriter) pack(kind int32, page []byte, kindsOwn func(*thriftWriter)) (err error) {
-	body := len(c.out) + headerRoom
-	if c.out, err = c.codec.pack(grow(c.out, headerRoom), page); err != nil {
+func (c *ColumnWriter) pack(kind int32, page []byte, kindsOwn func(*thriftWriter)) error {
+	out, err := c.codec.pack(c.out.room(headerRoom + s2.MaxEncodedLen(len(page)))[:headerRoom], page)
+	if err != nil {
 		return err
 	}
 	w := &thriftWriter{b: c.body[len(c.body):]}
 	w.begin()
 	w.i32(1, kind)
 	w.i32(2, int32(len(page)))
-	w.i32(3, int32(len(c.out)-body))
+	w.i32(3, int32(len(out)-headerRoom))
 	kindsOwn(w)
 	w.end()
-	from := body - len(w.b)
-	copy(c.out[from:], w.b)
-	c.pages = append(c.pages, span{from, len(c.out)})
+	from := headerRoom - len(w.b)
+	copy(out[from:], w.b)
+	c.out.add(out, from)
 	c.chunk.unpacked += int64(len(w.b) + len(page))
 	return nil
 }
 
 // finish writes the chunk, and begins the next one.
 func (c *ColumnWriter) finish(f *Writer) (writtenChunk, error) {
-	rows := c.filled
-	if c.schema.Optional {
-		rows = len(c.levels)
-	}
-	if err := c.page(rows); err != nil {
+	if err := c.page(); err != nil {
 		return writtenChunk{}, err
 	}
 	c.chunk.start = f.at
@@ -307,15 +325,15 @@ func (c *ColumnWriter) finish(f *Writer) (writtenChunk, error) {
 		if err != nil {
 			return writtenChunk{}, err
 		}
-		last := len(c.pages) - 1 // it comes first in the file
-		if err := f.write(c.out[c.pages[last].from:]); err != nil {
+		last := len(c.out.pages) - 1 // it comes first in the file
+		if err := f.write(c.out.pages[last]); err != nil {
 			return writtenChunk{}, err
 		}
-		c.pages = c.pages[:last]
+		c.out.pages = c.out.pages[:last]
 	}
 	c.chunk.data = f.at
-	for _, p := range c.pages {
-		if err := f.write(c.out[p.from:p.to]); err != nil {
+	for _, p := range c.out.pages {
+		if err := f.write(p); err != nil {
 			return writtenChunk{}, err
 		}
 	}
@@ -338,15 +356,16 @@ type bounds struct {
 // beginning orders texts by their first eight bytes, as far as these differ.
 func beginning(v string) uint64 {
 	if len(v) < 8 {
-		return binary.BigEndian.Uint64(append([]byte(v), make([]byte, 8)...))
+		var word uint64
+		for i := range len(v) {
+			word |= uint64(v[i]) << (56 - 8*i)
+		}
+		return word
 	}
 	return uint64(v[0])<<56 | uint64(v[1])<<48 | uint64(v[2])<<40 | uint64(v[3])<<32 | uint64(v[4])<<24 | uint64(v[5])<<16 | uint64(v[6])<<8 | uint64(v[7])
 }
 
 func (b *bounds) number(v, rank uint64) {
-	if rank == noRank {
-		return
-	}
 	if !b.some || rank < b.least {
 		b.least, b.leastV = rank, v
 	}
@@ -357,10 +376,8 @@ func (b *bounds) number(v, rank uint64) {
 }
 
 func (b *bounds) text(v string) {
-	if len(v) >= 8 {
-		if w := beginning(v); b.first < w && w < b.last {
-			return
-		}
+	if w := beginning(v); b.first < w && w < b.last {
+		return
 	}
 	if !b.some || v < b.leastText {
 		b.leastText = strings.Clone(v)

@@ -12,7 +12,7 @@ import (
 // to sdk. What stands here stands in the map of ARCHITECTURE.md too.
 var layers = [][]string{
 	{"flow", "table", "api", "obs", "internal/lint", "internal/base/gate", "internal/base/vector", "internal/base/vectorform",
-		"internal/base/frames", "internal/base/invariants", "internal/base/octets", "internal/base/prefetch",
+		"internal/base/frames", "internal/base/invariants", "internal/base/kernel", "internal/base/octets", "internal/base/prefetch",
 		"internal/base/timetext", "internal/base/pgtime", "internal/base/mempool", "internal/base/spillfile", "internal/base/unpack", "internal/base/size",
 		"internal/base/unscaled", "internal/base/retry", "internal/base/scram", "internal/base/blockcodec", "internal/base/atomicfile",
 		"internal/test/program", "internal/test/ports", "internal/base/properties", "internal/base/lazyregexp",
@@ -49,6 +49,7 @@ var neighbours = map[[2]string]string{
 	{"api", "internal/base/unpack"}:                          "api/rpc checks the messages that it receives",
 	{"internal/base/mempool", "flow"}:                        "its errors have a code and a remedy",
 	{"internal/base/spillfile", "flow"}:                      "the same",
+	{"flow", "internal/base/kernel"}:                         "flow/jsonvalue searches strings with vector instructions",
 	{"flow", "internal/base/octets"}:                         "flow/jsonvalue reads numbers as connector/file does",
 	{"internal/base/properties", "internal/base/lazyregexp"}: "it has expressions in package variables",
 }

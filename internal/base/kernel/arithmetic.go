@@ -80,25 +80,6 @@ func multiply(a, b int64) (product, lost int64) {
 	return int64(low), (int64(high) - a>>63&b - b>>63&a) ^ int64(low)>>63
 }
 
-// Sum returns the exact sum as a 128-bit number. It fits an int64 if high == int64(low)>>63.
-func Sum(values []int64) (high int64, low uint64) {
-	done := vectorPart(min(len(values), math.MaxInt32))
-	if done > 0 {
-		// The sum is upper<<32 plus the sum of the lower halves, which is less than 1<<64. Adding that has carried if the
-		// wrapped sum is less than the other operand.
-		wrapped, biased := sumAVX2(values[:done])
-		upper := biased - int64(done)<<31
-		low = wrapped
-		high = upper>>32 + int64(count(wrapped < uint64(upper)<<32))
-	}
-	for _, v := range values[done:] {
-		var carry uint64
-		low, carry = bits.Add64(low, uint64(v), 0)
-		high += v>>63 + int64(carry)
-	}
-	return high, low
-}
-
 // MinMax returns the least and the greatest value, or math.MaxInt64 and math.MinInt64 if there are no values.
 func MinMax(values []int64) (least, greatest int64) {
 	least = math.MaxInt64

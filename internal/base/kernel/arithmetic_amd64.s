@@ -162,38 +162,6 @@ end:
 	COMBINE(Y0, y); \
 	VMOVQ x, AX
 
-#define PLUS(from, to) VPADDQ from, to, to
-
-// func sumAVX2(values []int64) (wrapped uint64, biased int64)
-//
-// biased is the sum of the upper halves, each increased by 1<<31 because AVX2 has no signed shift of 64 bits.
-TEXT ·sumAVX2(SB), NOSPLIT, $0-40
-	MOVQ values_base+0(FP), SI
-	MOVQ values_len+8(FP), CX
-	XORL BX, BX
-	VPXOR Y2, Y2, Y2
-	VPXOR Y3, Y3, Y3
-	VPCMPEQD Y4, Y4, Y4
-	VPSLLQ $63, Y4, Y4
-
-loop:
-	// The inverted sign bits of an even number of values cancel in the wrapped sum.
-	VPXOR (SI)(BX*8), Y4, Y0
-	VPXOR 32(SI)(BX*8), Y4, Y1
-	PLUS(Y0, Y2)
-	PLUS(Y1, Y2)
-	VPSRLQ $32, Y0, Y0
-	VPSRLQ $32, Y1, Y1
-	PLUS(Y0, Y3)
-	PLUS(Y1, Y3)
-	NEXT(8, loop)
-	FOLD(PLUS, X2, Y2)
-	MOVQ AX, wrapped+24(FP)
-	FOLD(PLUS, X3, Y3)
-	MOVQ AX, biased+32(FP)
-	VZEROUPPER
-	RET
-
 #define LEAST(from, to) VPCMPGTQ from, to, Y7; VBLENDVPD Y7, from, to, to
 #define GREATEST(from, to) VPCMPGTQ to, from, Y7; VBLENDVPD Y7, from, to, to
 

@@ -36,9 +36,6 @@ func multiplyAVX2(dst, a, b []int64) bool
 func multiplyAddAVX2(dst, a []int64, factor, addend int64) bool
 
 //go:noescape
-func sumAVX2(values []int64) (wrapped uint64, biased int64)
-
-//go:noescape
 func minMaxAVX2(values []int64) (least, greatest int64)
 
 //go:noescape
@@ -57,16 +54,7 @@ func hashAVX2(dst []uint64, values []int64, seed uint64)
 func hashMoreAVX2(hashes []uint64, values []int64)
 
 //go:noescape
-func spread32AVX2(values []uint32, nulls []bool, present int) int
-
-//go:noescape
-func spread64AVX2(values []uint64, nulls []bool, present int) int
-
-//go:noescape
 func selectSpanAVX2(dst []int32, values []int64, low int64, span uint64) int
-
-//go:noescape
-func selectSpan32AVX2(dst, values []int32, low int32, span uint32) int
 
 //go:noescape
 func selectCompareAVX2(dst []int32, a, b []int64, equal, flipLess, flipGreater int) int

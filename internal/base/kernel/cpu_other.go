@@ -15,8 +15,6 @@ func multiplyAVX2(dst, a, b []int64) bool { panic(noAssembly) }
 
 func multiplyAddAVX2(dst, a []int64, factor, addend int64) bool { panic(noAssembly) }
 
-func sumAVX2(values []int64) (wrapped uint64, biased int64) { panic(noAssembly) }
-
 func minMaxAVX2(values []int64) (least, greatest int64) { panic(noAssembly) }
 
 func unpackAVX2(dst []uint32, src []byte, bit, width uint) uint32 { panic(noAssembly) }
@@ -29,13 +27,7 @@ func hashAVX2(dst []uint64, values []int64, seed uint64) { panic(noAssembly) }
 
 func hashMoreAVX2(hashes []uint64, values []int64) { panic(noAssembly) }
 
-func spread32AVX2(values []uint32, nulls []bool, present int) int { panic(noAssembly) }
-
-func spread64AVX2(values []uint64, nulls []bool, present int) int { panic(noAssembly) }
-
 func selectSpanAVX2(dst []int32, values []int64, low int64, span uint64) int { panic(noAssembly) }
-
-func selectSpan32AVX2(dst, values []int32, low int32, span uint32) int { panic(noAssembly) }
 
 func selectCompareAVX2(dst []int32, a, b []int64, equal, flipLess, flipGreater int) int {
 	panic(noAssembly)

@@ -110,36 +110,6 @@ func TestUnescaped(t *testing.T) {
 	})
 }
 
-func TestNulls(t *testing.T) {
-	property(t, func(t *trial) {
-		first := t.IntN(20)
-		src := guarded(t, t.rows/8+t.IntN(5), func() byte { return byte(t.Uint32() | t.Uint32()) })
-		nulls := guarded(t, t.rows, func() bool { return false })
-		present := ZeroBits(nulls, src, first)
-		for i, null := range nulls {
-			bit := first + i
-			same(t, "flag", null, bit/8 >= len(src) || src[bit/8]>>(bit%8)&1 == 0)
-		}
-		checkSpread(t, guarded(t, t.rows, t.Uint32), nulls, present)
-		checkSpread(t, t.integers(), nulls, present)
-	})
-}
-
-func checkSpread[T uint32 | int64](t *trial, values []T, nulls []bool, present int) {
-	want := make([]T, len(nulls))
-	n := 0
-	for i, null := range nulls {
-		if !null {
-			want[i] = values[n]
-			n++
-		}
-	}
-	same(t, "present", present, n)
-	Spread(values, nulls, present)
-	sameSlice(t, "values", values, want)
-	t.panics(func() { Spread(values, nulls, present+[]int{-9, -1, 1, 900}[t.IntN(4)]) })
-}
-
 func TestSelections(t *testing.T) {
 	property(t, func(t *trial) {
 		dst := guarded(t, t.rows, t.Int32)
@@ -157,11 +127,6 @@ func TestSelections(t *testing.T) {
 		high := t.edge()
 		check("SelectRange", SelectRange(dst, a, low, high), func(i int) bool { return low <= a[i] && a[i] <= high })
 		check("SelectOutside", SelectOutside(dst, a, low, high), func(i int) bool { return a[i] < low || high < a[i] })
-
-		narrow := guarded(t, t.rows, func() int32 { return int32(t.edge()) })
-		check("SelectRange32", SelectRange32(dst, narrow, int32(low), int32(high)), func(i int) bool {
-			return int32(low) <= narrow[i] && narrow[i] <= int32(high)
-		})
 
 		b := t.integers()
 		outcomes := Outcome(t.IntN(8))
@@ -220,19 +185,6 @@ func TestArithmetic(t *testing.T) {
 			}
 			return z.Add(z, y.SetInt64(addend))
 		})
-	})
-}
-
-func TestSum(t *testing.T) {
-	property(t, func(t *trial) {
-		values := t.integers()
-		var got, want, term big.Int
-		for _, v := range values {
-			want.Add(&want, term.SetInt64(v))
-		}
-		high, low := Sum(values)
-		got.Lsh(big.NewInt(high), 64).Add(&got, term.SetUint64(low))
-		same(t, "sum", got.String(), want.String())
 	})
 }
 
@@ -297,7 +249,6 @@ func BenchmarkKernels(b *testing.B) {
 	packed := make([]byte, 2*rows)
 	line := []byte(strings.Repeat("1234567,", rows/8))
 	text := string(line)
-	present := SelectFlags(chosen, flags, false)
 	for _, k := range []struct {
 		name string
 		run  func()
@@ -308,17 +259,13 @@ func BenchmarkKernels(b *testing.B) {
 		{"ASCII", func() { ASCII(text) }},
 		{"Delimiters", func() { Delimiters(chosen, line, ',', '\n', '"') }},
 		{"Unescaped", func() { Unescaped(line, 0) }},
-		{"Spread32", func() { Spread(chosen, flags, present) }},
-		{"Spread64", func() { Spread(dst, flags, present) }},
 		{"SelectRange", func() { SelectRange(chosen, values, 0, 500) }},
-		{"SelectRange32", func() { SelectRange32(chosen, codes, 0, 500) }},
 		{"SelectCompare", func() { SelectCompare(chosen, values, dst, Less) }},
 		{"SelectFlags", func() { SelectFlags(chosen, flags, true) }},
 		{"SelectCodes", func() { SelectCodes(chosen, codes, flags) }},
 		{"Add", func() { Add(dst, values, values) }},
 		{"Multiply", func() { Multiply(dst, values, values) }},
 		{"MultiplyAdd", func() { MultiplyAdd(dst, values, -1, 100) }},
-		{"Sum", func() { Sum(values) }},
 		{"MinMax", func() { MinMax(values) }},
 		{"Hash", func() { Hash(view[uint64](dst), values, 1) }},
 	} {

@@ -36,25 +36,6 @@ func selectSpan(dst []int32, values []int64, low int64, span uint64) (n int) {
 	return n
 }
 
-// SelectRange32 is [SelectRange] for 32-bit values.
-func SelectRange32(dst, values []int32, low, high int32) (n int) {
-	if low > high {
-		return 0
-	}
-	dst = prefix(dst, len(values))
-	span := uint32(high - low)
-	done := vectorPart(len(values))
-	if done > 0 {
-		n = selectSpan32AVX2(dst, values[:done], low, span)
-	}
-	for i := done; i < len(values); i++ {
-		match := uint32(values[i]-low) <= span
-		dst[n] = int32(i)
-		n += count(match)
-	}
-	return n
-}
-
 // Outcome is a set of the results of a comparison.
 type Outcome uint8
 

@@ -61,33 +61,6 @@ loop:
 	VZEROUPPER
 	RET
 
-// func selectSpan32AVX2(dst, values []int32, low int32, span uint32) int
-TEXT ·selectSpan32AVX2(SB), NOSPLIT, $0-64
-	MOVQ dst_base+0(FP), DI
-	MOVQ values_base+24(FP), SI
-	MOVQ values_len+32(FP), CX
-	MOVL low+48(FP), AX
-	NEGL AX
-	VMOVD AX, X2
-	VPBROADCASTD X2, Y2
-	MOVL span+52(FP), AX
-	VMOVD AX, X3
-	VPBROADCASTD X3, Y3
-	BEGIN
-
-loop:
-	VPADDD (SI), Y2, Y0
-	VPMAXUD Y3, Y0, Y0
-	VPCMPEQD Y3, Y0, Y0
-	VMOVMSKPS Y0, AX
-	EMIT
-	ADDQ $32, SI
-	SUBQ $8, CX
-	JNZ loop
-	MOVQ BX, ret+56(FP)
-	VZEROUPPER
-	RET
-
 // func selectCompareAVX2(dst []int32, a, b []int64, equal, flipLess, flipGreater int) int
 //
 // The last three arguments are 0 or -1: the result for equal values, and whether the other two results differ from it.

@@ -7,7 +7,6 @@ package octets
 import (
 	"encoding/binary"
 	"math/bits"
-	"unsafe"
 )
 
 // Each byte's lowest and highest bit.
@@ -89,27 +88,3 @@ func Decimal(b []byte, i int, mark byte) (v float64, end int) {
 
 // exact is up to where all whole numbers are floats.
 const exact = 1 << 53
-
-// ASCII reports whether no byte of s has its highest bit.
-//
-// The same in vector instructions, by github.com/segmentio/asm/ascii, leaves the upper halves of their registers in use,
-// after which some processors take longer for Go's next instruction than this does for a short text.
-func ASCII(s string) bool {
-	b := unsafe.Slice(unsafe.StringData(s), len(s))
-	var all uint64
-	if len(b) < 8 {
-		for _, c := range b {
-			all |= uint64(c)
-		}
-		return all&Highs == 0
-	}
-	all = Word(b, len(b)-8)
-	for ; len(b) > 32 && all&Highs == 0; b = b[32:] {
-		w := (*[32]byte)(b)
-		all |= Word(w[:], 0) | Word(w[:], 8) | Word(w[:], 16) | Word(w[:], 24)
-	}
-	for ; len(b) > 8 && all&Highs == 0; b = b[8:] {
-		all |= Word(b, 0)
-	}
-	return all&Highs == 0
-}

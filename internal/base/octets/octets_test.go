@@ -1,7 +1,6 @@
 package octets
 
 import (
-	"bytes"
 	"strconv"
 	"strings"
 	"testing"
@@ -52,22 +51,6 @@ func BenchmarkDigits(b *testing.B) {
 		_, i = Digits(text, i+1)
 		if text[i] != ',' {
 			b.Fatal(i)
-		}
-	}
-}
-
-func TestASCII(t *testing.T) {
-	for n := range 110 {
-		b := bytes.Repeat([]byte{0x7f}, n)
-		if !ASCII(string(b)) {
-			t.Errorf("%d letters are not ASCII", n)
-		}
-		for i := range b {
-			b[i] = 0x80
-			if ASCII(string(b)) {
-				t.Errorf("byte %d of %d is not seen", i, n)
-			}
-			b[i] = 0x7f
 		}
 	}
 }

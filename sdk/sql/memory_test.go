@@ -1,7 +1,6 @@
 package sql_test
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -13,7 +12,7 @@ import (
 	"github.com/weirflow/weir/sdk/sql"
 )
 
-// The queries of a program reserve memory in the pool of its process, and release it however they end.
+// The queries of a program reserve memory in the pool of its process, spill if it is refused, and release it however they end.
 func TestQueriesUseTheProcessPool(t *testing.T) {
 	defer mempool.Process().SetLimit(mempool.Process().SetLimit(1 << 20))
 	query := func(partition string) (int, error) {
@@ -23,11 +22,13 @@ func TestQueriesUseTheProcessPool(t *testing.T) {
 		err := run.Run(t.Context(), p, run.Options{Parallelism: 2})
 		return got.Len(), err
 	}
-	if _, err := query("id < 0"); !errors.Is(err, mempool.ErrExhausted) || !strings.Contains(err.Error(), "window function max") {
-		t.Errorf("one large partition: %v", err)
+	for _, partition := range []string{"id < 0", "id"} {
+		if n, err := query(partition); err != nil || n != 50_000 || mempool.Process().Used() != 0 {
+			t.Errorf("partitions by %s: %d rows, %v, and %d bytes are left", partition, n, err, mempool.Process().Used())
+		}
 	}
-	// The state of a program is not limited by the pool, although it is larger here.
-	if n, err := query("id"); err != nil || n != 50_000 || mempool.Process().Used() != 0 {
-		t.Errorf("small partitions: %d rows, %v, and %d bytes are left", n, err, mempool.Process().Used())
+	t.Setenv("TMPDIR", "memory_test.go") // not a directory
+	if _, err := query("id"); err == nil || !strings.Contains(err.Error(), "spilling to") || mempool.Process().Used() != 0 {
+		t.Errorf("without a disk: %v, and %d bytes are left", err, mempool.Process().Used())
 	}
 }

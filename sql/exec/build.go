@@ -48,6 +48,7 @@ func Build(g *graph.Graph, p *physical.Plan, env Env) error {
 	b := &build{Builder: opgraph.NewBuilder(g, p), targets: env.Targets, streamEdges: env.StreamEdges, stages: join.Stages{}}
 	b.upsertSinks = map[*physical.Operator]*upsertSink{}
 	b.reusedKeys = map[*physical.Operator][]string{}
+	b.thresholds = sort.Thresholds{}
 	b.Identified = env.Identified
 	b.Added = env.Added
 	b.supervisors = env.Supervisors
@@ -76,6 +77,7 @@ type build struct {
 	targets     []Target // of the sinks that have not been built yet
 	streamEdges func(*Feed) []graph.Edge
 	stages      join.Stages
+	thresholds  sort.Thresholds
 	upsertSinks map[*physical.Operator]*upsertSink // by materializer
 	reusedKeys  map[*physical.Operator][]string    // by table scan
 	shared      map[string][]*physical.Operator    // see [physical.Plan.SharedSources]
@@ -144,8 +146,8 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.ChangelogNormalize:
 		return b.changelogNormalize(n)
 	case *logical.Rank:
-		if b.Op.Transient {
-			return sort.Build(b.Builder)
+		if b.Op.Transient || b.Op.Blocks {
+			return sort.Build(b.Builder, b.thresholds)
 		}
 		return topn.Build(b.Builder, n)
 	case *logical.Over:
@@ -157,7 +159,7 @@ func (b *build) operator() ([]graph.Edge, error) {
 	case *logical.CurrentWatermark:
 		return b.currentWatermark(n)
 	case *logical.Sort:
-		return sort.Build(b.Builder)
+		return sort.Build(b.Builder, b.thresholds)
 	}
 	switch b.Op.Kind {
 	case physical.Buffer:

@@ -122,6 +122,9 @@ func (b *build) source(src operator.Source[table.Chunk], t *sourceEventTime, bad
 		return err
 	})
 	b.noteCDC(info)
+	if restrict := b.thresholds.Offer(b.Builder); restrict != nil {
+		src = restricted(src, restrict)
+	}
 	return b.Stateful(&graph.Operator{Name: info.Kind, Kind: graph.KindSource, Attrs: info.Attrs, Unbounded: info.Unbounded,
 		Impl: &operator.Impl{
 			New: func() operator.Operator {

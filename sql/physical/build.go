@@ -70,6 +70,7 @@ func Build(outputs []Output, o Options) (*Plan, error) {
 		b.plan.assignTTL(o.StateTTL.Microseconds())
 	}
 	b.scheduleStages()
+	b.plan.shareWindowExchanges()
 	return b.plan, nil
 }
 

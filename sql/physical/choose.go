@@ -92,9 +92,14 @@ func (b *builder) rank(n *logical.Rank) (*Operator, error) {
 		o.Kind, o.Monotonic = TopN, isMonotonic(n, o.Inputs[0].From)
 	} else if o.Transient = b.transient(); o.Transient && len(n.Partition) == 0 && (n.Limit == 0 || n.Name == "row_number") {
 		o.Parallelism = 1 // All tasks sort, and one merges. The limit of such a sort cannot include ties.
+	} else if len(n.Partition) > 0 || n.Limit == 0 { // Otherwise keyed state has far fewer rows than a log.
+		o.Blocks = b.logsWindows()
 	}
 	return b.add(o, n), nil
 }
+
+// logsWindows reports whether a Rank or an Over logs its input. Those of a streaming job do not, so that earlier releases can restore it.
+func (b *builder) logsWindows() bool { return b.Checkpoints && !b.unbounded && b.legacy == nil }
 
 func (b *builder) over(n *logical.Over) (*Operator, error) {
 	o, err := b.operator(Over, n, exchangeBy(len(n.Partition)))
@@ -109,6 +114,7 @@ func (b *builder) over(n *logical.Over) (*Operator, error) {
 		o.Kind = StreamOver
 	} else {
 		o.Transient = b.transient()
+		o.Blocks = b.logsWindows()
 	}
 	return b.add(o, n), nil
 }

@@ -127,7 +127,7 @@ func choiceFields(m *message, o *Operator) {
 	if is(Sort, Rank, Over) {
 		field(m, "transient", &o.Transient, boolean)
 	}
-	if is(HashAggregate) {
+	if is(HashAggregate, Rank, Over) {
 		field(m, "blocks", &o.Blocks, boolean)
 	}
 	if is(TopN) {

@@ -46,6 +46,7 @@ type Operator struct {
 	// is marked too, and emits each row once, with the start of its slice in all three window columns.
 	Sliced bool
 	// Blocks indicates that a HashAggregate exchanges and stores blocks of groups, and not one record for each group.
+	// A Rank or an Over with checkpoints logs its input in blocks, and does not store it by partition.
 	Blocks bool
 	// Monotonic indicates that the input of a TopN replaces each retracted row by one that sorts earlier. The operator
 	// then stores only the first rows of a partition.

@@ -40,9 +40,7 @@ const hugeSeries = " FROM generate_series(1, 1000000000) g (n)"
 
 func TestQueryThatCannotSpillFails(t *testing.T) {
 	for query, want := range map[string][]string{
-		"CREATE TABLE t AS SELECT n" + hugeSeries:                                    {"the memory table t needs", "connector = 'file'"},
-		"SELECT lag(n) OVER (ORDER BY n)" + hugeSeries:                               {"window function lag", "add columns to PARTITION BY"},
-		"SELECT array_agg(n) OVER (ORDER BY n) FROM generate_series(1, 20000) g (n)": {"window function array_agg"},
+		"CREATE TABLE t AS SELECT n" + hugeSeries: {"the memory table t needs", "connector = 'file'"},
 	} {
 		s := Session{Options: Options{Memory: 8 << 20}}
 		_, err := s.ask(t, query)

@@ -66,8 +66,9 @@ func (j *KeyedJob[O]) Open() {
 	for _, store := range j.Stores {
 		o := j.create()
 		j.Check(o.Outlet(0).Attach(j))
-		j.Check(o.Open(&operator.Context{Operator: "test", State: store, Metrics: &j.Metrics,
-			Task: backgroundTask{now: &j.Now}, Log: slog.New(slog.DiscardHandler)}))
+		j.Check(o.Open(&operator.Context{Operator: "test", State: store, KeyGroups: store.KeyGroups(), MaxParallelism: teststore.MaxParallelism,
+			Metrics: &j.Metrics,
+			Task:    backgroundTask{now: &j.Now}, Log: slog.New(slog.DiscardHandler)}))
 		j.Subtasks = append(j.Subtasks, o)
 	}
 }

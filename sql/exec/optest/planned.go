@@ -25,10 +25,13 @@ var streamSchema = table.Schema{Time: "at", Columns: []table.Column{
 }}
 
 // streamCatalog has a stream of any name, and is that stream.
-type streamCatalog struct{ logical.Opaque }
+type streamCatalog struct {
+	logical.Opaque
+	bounded bool
+}
 
-func (streamCatalog) Schema() table.Schema         { return streamSchema }
-func (streamCatalog) Properties() table.Properties { return table.Properties{Unbounded: true} }
+func (streamCatalog) Schema() table.Schema           { return streamSchema }
+func (c streamCatalog) Properties() table.Properties { return table.Properties{Unbounded: !c.bounded} }
 
 func (c streamCatalog) Table(context.Context, []string) (logical.Table, error) { return c, nil }
 
@@ -42,6 +45,17 @@ func (streamCatalog) Files(context.Context, string, map[string]table.Kind) (logi
 // k, n and v, and the event time at.
 func Planned(t testing.TB, text string, kind physical.Kind) *physical.Operator {
 	t.Helper()
+	return streamCatalog{}.planned(t, text, kind)
+}
+
+// PlannedBounded is like [Planned], but the tables are bounded.
+func PlannedBounded(t testing.TB, text string, kind physical.Kind) *physical.Operator {
+	t.Helper()
+	return streamCatalog{bounded: true}.planned(t, text, kind)
+}
+
+func (c streamCatalog) planned(t testing.TB, text string, kind physical.Kind) *physical.Operator {
+	t.Helper()
 	check := func(err error) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
@@ -49,7 +63,7 @@ func Planned(t testing.TB, text string, kind physical.Kind) *physical.Operator {
 	}
 	query, err := parse.ParseQuery(text)
 	check(err)
-	n, err := bind.Query(t.Context(), query, streamCatalog{})
+	n, err := bind.Query(t.Context(), query, c)
 	check(err)
 	n, err = optimize.Apply(n, optimize.Options{})
 	check(err)

@@ -7,6 +7,7 @@ import (
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/opgraph"
+	"github.com/weirflow/weir/sql/exec/sort"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/ordered"
 	"github.com/weirflow/weir/sql/physical"
@@ -17,18 +18,17 @@ func BuildOver(b *opgraph.Builder, n *logical.Over) ([]graph.Edge, error) {
 	if b.Op.Kind == physical.TimeOver {
 		return buildTimeOver(b, n)
 	}
+	op := b.Op
+	if op.Kind == physical.Over {
+		return sort.BuildPartitioned(b, "over", func(ctx *operator.Context, emit sort.Emit) (sort.Stage, error) {
+			return newBoundedOver(ctx, op, emit)
+		})
+	}
 	in, err := b.Partitioned()
 	if err != nil {
 		return nil, err
 	}
-	op := b.Op
 	states := []graph.State{opgraph.ValueState("rows", "[]string")}
-	if op.Transient {
-		return b.Keyed("over", in, nil, func() operator.Operator { return newSortedOver(n) }), nil
-	}
-	if op.Kind == physical.Over {
-		return b.Keyed("over", in, states, func() operator.Operator { return newCheckpointedOver(n) }), nil
-	}
 	if op.Kind == physical.StreamOver {
 		holds := b.ReadAtBarriers && len(op.Watermarks) == 0
 		states = slices.Concat(states, ordered.States(partitionState), ordered.States(peersState))

@@ -14,7 +14,7 @@ import (
 	"github.com/weirflow/weir/table"
 )
 
-// windowFunctions evaluates the functions of an Over node, one partition at a time. A partition must fit in memory.
+// windowFunctions evaluates the functions of an Over node for consecutive rows of one partition of a stream, in memory.
 type windowFunctions struct {
 	node       *logical.Over
 	types      []table.Type // of the input
@@ -80,24 +80,26 @@ func (w *windowFunctions) reserve(rows int, bytes int64) error {
 // flush emits the rows that do not fill a chunk.
 func (w *windowFunctions) flush() error { return w.emit(w.build.Take()) }
 
-// evaluate emits the encoded rows of one partition with the results of the functions. sorted says that they are already
-// in the order of the window.
-func (w *windowFunctions) evaluate(rows []string, sorted bool) error {
+// evaluate emits the encoded rows of one partition with the results of the functions.
+func (w *windowFunctions) evaluate(rows []string) error {
 	var bytes int64
 	for _, row := range rows {
 		bytes += int64(len(row))
+	}
+	if err := w.reserve(len(rows), bytes); err != nil {
+		return err
+	}
+	for _, row := range rows {
 		w.input.Read(row, 0, len(w.types))
 		w.input.Rows++
 	}
 	p, results := &w.current, w.results
 	p.rows = w.input.Lend()
 	c := &p.rows
-	if !sorted {
-		order := eval.AllRows(c.Rows)
-		eval.SortRows(order, func(x, y int32) int { return w.compare(c, x, y) })
-		for i := range c.Columns {
-			c.Columns[i] = c.Columns[i].Pick(order)
-		}
+	order := eval.AllRows(c.Rows)
+	eval.SortRows(order, func(x, y int32) int { return w.compare(c, x, y) })
+	for i := range c.Columns {
+		c.Columns[i] = c.Columns[i].Pick(order)
 	}
 	w.begin(bytes)
 	for j := range results {
@@ -254,13 +256,7 @@ func (p *windowPartition) compute(f *logical.WindowFunction, a *eval.AggregateFu
 				to.SetNull(i, n)
 				continue
 			}
-			tiles := int(min(v.Integers[i], int64(n)))
-			size, larger := n/tiles, n%tiles // The first tiles have one more row.
-			if i < larger*(size+1) {
-				to.Integers[i] = int64(i/(size+1)) + 1
-			} else {
-				to.Integers[i] = int64(larger+(i-larger*(size+1))/size) + 1
-			}
+			to.Integers[i] = tileOf(i, n, v.Integers[i])
 		case "percent_rank":
 			if n > 1 {
 				to.Floats[i] = float64(p.first[p.peers[i]]) / float64(n-1)

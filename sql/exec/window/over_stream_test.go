@@ -51,7 +51,7 @@ func (j *overJob) retract(i int) rowenc.Encoded {
 	return rowenc.Encoded{Key: r.Key, Row: rowenc.RetractionPrefix + r.Row}
 }
 
-// batchResult evaluates whole partitions, as a batch job does.
+// batchResult evaluates whole partitions.
 func (j *overJob) batchResult() optest.Bag {
 	partitions := map[string][]string{}
 	for _, r := range j.rows {
@@ -64,7 +64,7 @@ func (j *overJob) batchResult() optest.Bag {
 	w.open(&operator.Context{Task: j.Subtasks[0].Task})
 	defer w.close()
 	for _, rows := range partitions {
-		j.Check(w.evaluate(rows, false))
+		j.Check(w.evaluate(rows))
 	}
 	j.Check(w.flush())
 	return optest.Bag{}.Apply(j.T, j.Output())

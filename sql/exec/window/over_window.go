@@ -15,14 +15,18 @@ import (
 
 // windowOver evaluates window functions over an unbounded input. It buffers each partition until the watermark closes it.
 type windowOver struct {
-	*checkpointedOver
+	base.Operator[table.Chunk]
+	*windowFunctions
+	rows          base.Lists
+	hashes        []flow.Hash
 	watermarkKeys []logical.WatermarkKey
 	keys          []table.Type
 	base.EventTime
 }
 
 func newWindowOver(n *logical.Over, op *physical.Operator) *windowOver {
-	c := &windowOver{checkpointedOver: newCheckpointedOver(n), watermarkKeys: op.WatermarkKeys}
+	c := &windowOver{watermarkKeys: op.WatermarkKeys}
+	c.windowFunctions = newWindowFunctions(n, c.Send)
 	columns := n.Input.Columns()
 	for _, p := range n.Partition {
 		c.keys = append(c.keys, columns[p].Type)
@@ -30,8 +34,12 @@ func newWindowOver(n *logical.Over, op *physical.Operator) *windowOver {
 	return c
 }
 
-func (c *windowOver) Open(ctx *operator.Context) error {
-	if err := c.checkpointedOver.Open(ctx); err != nil {
+func (c *windowOver) Open(ctx *operator.Context) (err error) {
+	if err := c.Operator.Open(ctx); err != nil {
+		return err
+	}
+	c.open(ctx)
+	if c.rows, err = base.OpenLists(ctx, "rows"); err != nil {
 		return err
 	}
 	return c.EventTime.OpenEventTime(ctx)
@@ -78,15 +86,20 @@ func (c *windowOver) Watermark(t flow.Time) (flow.Time, error) {
 	for {
 		h, key, _, _, due := c.Timers.Pop(t)
 		if !due {
-			return t, c.Send(c.build.Take())
+			return t, c.flush()
 		}
 		if rows := c.rows.Get(h, key); len(rows) > 0 {
-			if err := c.partition(rows); err != nil {
+			if err := c.evaluate(rows); err != nil {
 				return t, err
 			}
 		}
 		c.rows.Delete(h, key)
 	}
+}
+
+func (c *windowOver) Close() error {
+	c.close()
+	return nil
 }
 
 // EndInput emits nothing, because the final watermark has closed all partitions.

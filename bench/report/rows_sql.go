@@ -72,7 +72,8 @@ rows measure a rule of the optimizer as much as the engine. The table therefore 
 			Headlines: []page.Headline{{Workload: "SQL over files: TPC-H, SSB, TPC-DS, ClickBench and everyday queries", Peers: "DuckDB", Speeds: cpuTime}},
 			Text: "Each engine [runs all queries](../bench/peers/sql/run) of a suite in turn, over Parquet, with two threads. TPC-H, the Star Schema\n" +
 				"Benchmark and TPC-DS have scale factor 1. The [everyday queries](../bench/peers/sql/everyday.sql) are window functions, full and range\n" +
-				"joins, `DISTINCT` aggregates, set operations and percentiles over 2 million rows.\n\n" +
+				"joins, `DISTINCT` aggregates, set operations and percentiles over 2 million rows. The [analyst's queries](../bench/peers/sql/analyst.sql) are\n" +
+				"cohorts, funnels, sessions, pivots and searches of text over [2 million synthetic trips](../bench/peers/sql/rides.sql) with skewed keys.\n\n" +
 				"The clickbench row is not comparable with published results. It has the queries of [ClickBench](https://github.com/ClickHouse/ClickBench)\n" +
 				"over [2 million synthetic rows](../bench/peers/sql/hits.sql) with 25 columns. On both engines `STRLEN` is replaced by `LENGTH`, and a query with a\n" +
 				"`LIMIT` also orders by its output columns, so that ties are broken alike.\n\n" +
@@ -80,6 +81,6 @@ rows measure a rule of the optimizer as much as the engine. The table therefore 
 				"its number of rows, its strings and the sums of its numeric columns. The README names the worst single query of those that take\n" +
 				"Weir at least 0.1 CPU seconds; shorter ones cannot be separated from the start of its process.",
 			Rows: []page.Row{suite("tpch", "22 queries"), large, suite("ssb", "13 queries"), suite("tpcds", "99 queries"),
-				suite("clickbench", "43 queries"), suite("everyday", "24 queries")}},
+				suite("clickbench", "43 queries"), suite("everyday", "24 queries"), suite("analyst", "30 queries")}},
 	}
 }

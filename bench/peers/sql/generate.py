@@ -1,4 +1,4 @@
-"""Writes the tables of a suite as Parquet, and its queries with DuckDB's results: generate.py clickbench|everyday|tpcds FOLDER SCALE"""
+"""Writes the tables of a suite as Parquet, and its queries with DuckDB's results: generate.py analyst|clickbench|everyday|tpcds FOLDER SCALE"""
 
 import hashlib
 import json
@@ -12,6 +12,16 @@ import duckdb
 
 suite, folder, scale = sys.argv[1], pathlib.Path(sys.argv[2]), float(sys.argv[3])
 db = duckdb.connect(config={"allow_unsigned_extensions": "true"})
+
+
+def create_tables(script: str) -> None:
+    db.execute(pathlib.Path(__file__).with_name(script).read_text().replace("$rows", str(int(2_000_000 * scale))))
+
+
+def named_queries() -> dict[str, str]:
+    """Returns the queries of the suite's file, in which each follows a comment with its name."""
+    blocks = pathlib.Path(__file__).with_name(f"{suite}.sql").read_text().strip().split("\n\n")
+    return {f"{suite}-{name.removeprefix('-- ')}": query for name, query in (block.split("\n", 1) for block in blocks)}
 
 
 def everyday() -> dict[str, str]:
@@ -28,8 +38,12 @@ def everyday() -> dict[str, str]:
     CREATE TABLE prices AS SELECT n::INTEGER AS n, i * {rows // 50} AS valid_from, (i + 1) * {rows // 50} AS valid_to, pick(n, i, 1000) AS price
         FROM range(90) a(n), range(50) b(i);
     """)
-    blocks = pathlib.Path(__file__).with_name("everyday.sql").read_text().strip().split("\n\n")
-    return {"everyday-" + name.removeprefix("-- "): query for name, query in (block.split("\n", 1) for block in blocks)}
+    return named_queries()
+
+
+def analyst() -> dict[str, str]:
+    create_tables("rides.sql")
+    return named_queries()
 
 
 def clickbench_queries() -> list[str]:
@@ -43,7 +57,7 @@ def clickbench_queries() -> list[str]:
 
 
 def clickbench() -> dict[str, str]:
-    db.execute(pathlib.Path(__file__).with_name("hits.sql").read_text().replace("$rows", str(int(2_000_000 * scale))))
+    create_tables("hits.sql")
     queries = {}
     for n, query in enumerate(clickbench_queries()):
         query = query.replace("STRLEN(", "LENGTH(")
@@ -59,7 +73,7 @@ def tpcds() -> dict[str, str]:
     return {f"tpcds-{n:02}": query for n, query in db.execute("SELECT query_nr, query FROM tpcds_queries()").fetchall()}
 
 
-queries = {"clickbench": clickbench, "everyday": everyday, "tpcds": tpcds}[suite]()
+queries = {"analyst": analyst, "clickbench": clickbench, "everyday": everyday, "tpcds": tpcds}[suite]()
 for (table,) in db.execute("SELECT table_name FROM duckdb_tables()").fetchall():
     db.execute(f"COPY {table} TO '{folder}/{table}.parquet' (ROW_GROUP_SIZE 122880)")
 results = {name: {"query": query, "rows": db.execute(query).fetchall()} for name, query in queries.items()}

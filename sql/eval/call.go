@@ -204,7 +204,7 @@ func (f *functionCall) rowByRow(c *table.Chunk, rows []int32, nulls []bool) (*ta
 	for i := range f.args {
 		f.vectors[i] = f.args[i].flat(c, rows)
 	}
-	to := f.out.Reset(f.call.DataType.Kind.Store(), c.Rows)
+	to := resultIn(&f.out, f.call.DataType.Kind.Store(), c.Rows)
 	to.Nulls = nulls
 	if nulls == nil && f.function.Result == function.Nullable {
 		to.Nulls = f.out.Nulls(c.Rows)

@@ -32,7 +32,7 @@ func (b *branches) merge(n int) *table.Vector {
 		to = b.out.Reset(table.InIntegers, n)
 		to.Form = vector.Form{Narrow: true, Scale: scale}
 	} else {
-		to = b.out.Reset(b.store, n)
+		to = resultIn(&b.out, b.store, n)
 	}
 	for _, part := range b.taken {
 		b.live = Sized(b.live, len(part.rows))

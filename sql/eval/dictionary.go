@@ -46,6 +46,8 @@ const (
 	maxTextEntries  = 1 << 18
 	maxOtherEntries = 1 << 12
 	maxCachedBytes  = 2 << 20
+	// maxCachedString leaves long results to the program, which limits the total size of all rows.
+	maxCachedString = 4 << 10
 )
 
 // entryCache remembers the result of an expression for each entry of a column's dictionary, and for NULL.
@@ -163,6 +165,7 @@ type valueCache struct {
 	results entries
 	strings vector.Arena
 	bytes   int
+	tooLong bool // a result exceeds maxCachedString, and so the cache is incomplete
 	hasNull bool
 	memory  vector.Buffer
 	out     table.Vector
@@ -186,7 +189,7 @@ func valuesPerEntry(p Program, column *logical.Column, store table.Store) Progra
 
 func (e *valueCache) evaluate(c *table.Chunk, rows []int32) (*table.Vector, error) {
 	v := &c.Columns[e.column]
-	if e.bytes > maxCachedBytes && e.id == v.Form.Dictionary.ID {
+	if (e.tooLong || e.bytes > maxCachedBytes) && e.id == v.Form.Dictionary.ID {
 		return e.program(c, rows)
 	}
 	usable, fresh := e.open(v.Form.Dictionary, len(rows))
@@ -195,6 +198,7 @@ func (e *valueCache) evaluate(c *table.Chunk, rows []int32) (*table.Vector, erro
 		e.results.Len = 0
 		e.strings = vector.Arena{}
 		e.bytes = 0
+		e.tooLong = false
 		e.hasNull = false
 	}
 	if !usable {
@@ -208,6 +212,9 @@ func (e *valueCache) evaluate(c *table.Chunk, rows []int32) (*table.Vector, erro
 	if known := e.translate(v, rows, codes); known < len(rows) {
 		if err := e.learn(v, rows[known:]); err != nil {
 			return nil, err
+		}
+		if e.tooLong {
+			return e.program(c, rows)
 		}
 		e.translate(v, rows[known:], codes)
 	}
@@ -257,6 +264,10 @@ func (e *valueCache) learn(v *table.Vector, rows []int32) error {
 		if results.Null(i) {
 			e.hasNull = true
 			continue
+		}
+		if values, at := vector.Entry(results, i); e.store == table.InTexts && len(values.Texts[at]) > maxCachedString {
+			e.tooLong = true
+			break
 		}
 		code := e.results.add(e.store, results, i)
 		*e.slot(v, row) = code + 1

@@ -348,7 +348,7 @@ func TestResultsStayEncoded(t *testing.T) {
 	}
 }
 
-// TestCachesAreBounded uses a dictionary that is too large for its rows, and then one whose results are too long.
+// TestCachesAreBounded uses a dictionary that is too large for its rows, and results that are too long together or alone.
 func TestCachesAreBounded(t *testing.T) {
 	e := bound(t, "repeat(s, 1000)")
 	p := eval.Must(eval.CompileEncoded(e))
@@ -359,6 +359,13 @@ func TestCachesAreBounded(t *testing.T) {
 		v := eval.Must(p(c, rows))
 		if values, i := vector.Entry(v, 5); vector.IsFlat(v) != (step != 1) || len(values.Texts[i]) != 1000 {
 			t.Errorf("step %d has %d bytes, and flat is %t", step, len(values.Texts[i]), vector.IsFlat(v))
+		}
+	}
+	d.Reset(table.Vector{Texts: []string{"too long"}}, 1)
+	c.Columns[logical.ColumnsOf(e)[0]] = vector.Constant(d, c.Rows)
+	for range 2 {
+		if v := eval.Must(p(c, []int32{5})); !vector.IsFlat(v) || len(v.Texts[5]) != 8000 {
+			t.Error("a long result was cached")
 		}
 	}
 }

@@ -161,6 +161,14 @@ func repeated(e *logical.Const) Program {
 	}
 }
 
+// resultIn returns a vector to compute into. It drops the previous strings, or each row that is not selected would keep
+// the memory of another chunk alive.
+func resultIn(memory *vector.Buffer, store table.Store, n int) *table.Vector {
+	v := memory.Reset(store, n)
+	clear(v.Texts)
+	return v
+}
+
 // assign copies the values of some rows, which are not NULL, from a vector in any encoding. If to is narrow, from must
 // have narrow values of the same scale.
 func assign(to, from *table.Vector, rows []int32) {
@@ -169,13 +177,7 @@ func assign(to, from *table.Vector, rows []int32) {
 		from = &d.Values
 	}
 	if from.Form.Narrow && !to.Form.Narrow {
-		for _, row := range rows {
-			at := row
-			if codes != nil {
-				at = codes[row]
-			}
-			to.Numbers[row] = vector.Number(from.Integers[at], from.Form.Scale)
-		}
+		widen(to.Numbers, from.Integers, from.Form.Scale, codes, rows)
 		return
 	}
 	assignValues(to.Bools, from.Bools, codes, rows)
@@ -184,6 +186,23 @@ func assign(to, from *table.Vector, rows []int32) {
 	assignValues(to.Texts, from.Texts, codes, rows)
 	assignValues(to.Numbers, from.Numbers, codes, rows)
 	assignValues(to.Intervals, from.Intervals, codes, rows)
+}
+
+func widen(to []table.Number, units []int64, scale int32, codes, rows []int32) {
+	if codes == nil && isPrefix(rows) {
+		to = to[:len(rows)]
+		for i, x := range units[:len(rows)] {
+			to[i] = vector.Number(x, scale)
+		}
+		return
+	}
+	for _, row := range rows {
+		at := row
+		if codes != nil {
+			at = codes[row]
+		}
+		to[row] = vector.Number(units[at], scale)
+	}
 }
 
 func assignValues[T any](to, from []T, codes, rows []int32) {

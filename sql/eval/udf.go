@@ -87,10 +87,10 @@ func (k compiler) userCall(e *logical.Call, args operands) Program {
 		for i := range args {
 			vectors[i] = args[i].flat(c, rows)
 			if (c.Lent || k.lends) && e.Args[i].Type().Kind.Store() == table.InTexts && args[i].repeated == nil {
-				vectors[i] = withOwnStrings(vectors[i], orAll(rows, c.Rows), copies[i].Reset(table.InTexts, c.Rows))
+				vectors[i] = withOwnStrings(vectors[i], orAll(rows, c.Rows), resultIn(&copies[i], table.InTexts, c.Rows))
 			}
 		}
-		to := out.Reset(e.DataType.Kind.Store(), c.Rows)
+		to := resultIn(&out, e.DataType.Kind.Store(), c.Rows)
 		if err := EachRow(rows, c.Rows, func(i int) error { return row(vectors, to, i, c.Rows) }); err != nil {
 			if _, ok := errors.AsType[*parse.Error](err); ok {
 				return nil, Locate(e, err)

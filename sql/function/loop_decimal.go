@@ -90,9 +90,11 @@ func narrowed(v *table.Vector, n int, memory *vector.Buffer) *table.Vector {
 	scale := max(v.Numbers[0].Scale, 0)
 	to := narrowResult(memory, n, scale)
 	units := to.Integers[:n]
-	for i, x := range v.Numbers[:n] {
+	numbers := v.Numbers[:n]
+	for i := range numbers {
+		x := &numbers[i]
 		units[i] = int64(x.Low)
-		if x != vector.Number(int64(x.Low), scale) && !v.Null(i) {
+		if (x.High^units[i]>>63)|int64(x.Scale^scale) != 0 && !v.Null(i) {
 			return v
 		}
 	}

@@ -188,5 +188,6 @@ func (b *build) union() ([]graph.Edge, error) {
 	if b.Op.Retracting() && o.Inputs[0].Edges[0].Exchange.Kind == graph.Rebalance {
 		o.Parallelism = 1 // With several subtasks, a retraction could overtake its row.
 	}
+	b.useFrames(o)
 	return b.Add(b.Describe(o), opgraph.ChunkEdge), nil
 }

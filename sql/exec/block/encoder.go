@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/weirflow/weir/internal/base/kernel"
 	"github.com/weirflow/weir/sql/eval"
@@ -34,6 +35,16 @@ type Encoder struct {
 
 // NewEncoder returns an encoder for rows of some types.
 func NewEncoder(types []table.Type) *Encoder { return &Encoder{types: types} }
+
+var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// Frames returns the selected rows of a chunk as a string that may be retained.
+func (e *Encoder) Frames(c *table.Chunk) string {
+	buf := frameBuffers.Get().(*[]byte)
+	defer frameBuffers.Put(buf)
+	*buf = e.Append((*buf)[:0], c.Columns, eval.Selection(c))
+	return string(*buf)
+}
 
 // Append appends a frame for each [eval.RowsPerChunk] rows, and nothing if there are none.
 func (e *Encoder) Append(b []byte, columns []table.Vector, rows []int32) []byte {

@@ -4,7 +4,9 @@ import (
 	"hash/maphash"
 	"math"
 	"strings"
+	"unsafe"
 
+	"github.com/weirflow/weir/internal/base/prefetch"
 	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/table"
@@ -204,6 +206,13 @@ func (t *texts) at(row int32) string {
 	return t.arena.text(t.refs.at(row))
 }
 
+// Strings are gathered in steps, so that their cache misses overlap. Their bytes are prefetched too, unless the arena is
+// small enough to stay in the CPU's cache.
+const (
+	textsPerStep = 128
+	cachedBytes  = 1 << 20
+)
+
 func (t *texts) gather(to *vector.Buffer, rows []int32) table.Vector {
 	if t.dictionary != nil {
 		codes := to.Codes(len(rows))
@@ -211,8 +220,19 @@ func (t *texts) gather(to *vector.Buffer, rows []int32) table.Vector {
 		return vector.Coded(t.dictionary, codes, nil)
 	}
 	all := to.Reset(table.InTexts, len(rows)).Texts
-	for i, row := range rows {
-		all[i] = t.arena.text(t.refs.at(row))
+	var refs [textsPerStep]textRef
+	var lines [textsPerStep]unsafe.Pointer
+	for from := 0; from < len(rows); from += textsPerStep {
+		n := min(textsPerStep, len(rows)-from)
+		t.refs.gather(refs[:], rows[from:from+n])
+		for i, ref := range refs[:n] {
+			text := t.arena.text(ref)
+			all[from+i] = text
+			lines[i] = unsafe.Pointer(unsafe.StringData(text))
+		}
+		if t.arena.bytes > cachedBytes {
+			prefetch.Lines(&lines[0], n)
+		}
 	}
 	return table.Vector{Texts: all}
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/weirflow/weir/sql/exec/recordstore"
 	"github.com/weirflow/weir/sql/logical"
 	"github.com/weirflow/weir/sql/physical"
-	"github.com/weirflow/weir/sql/rowenc"
 )
 
 const buildMessageType = "exec.BuildMessage"
@@ -76,14 +75,7 @@ func BuildBuffer(b *opgraph.Builder, stages Stages) ([]graph.Edge, error) {
 		return nil, err
 	}
 	if !checkpoints {
-		sender, err := opgraph.Chained(b, "pack", "Exchange", b.Input(0),
-			func() (*bufferSender, error) { return &bufferSender{framer: newFramer(types)}, nil })
-		if err != nil {
-			return nil, err
-		}
-		sender.Outputs = []graph.Output{{Type: opgraph.RecordType, Impl: operator.EdgeOf[rowenc.Encoded]()}}
-		o.Inputs[0].Type = opgraph.RecordType
-		o.Inputs[0].Edges = b.Add(sender, nil)
+		b.AsFrames(o, types)
 	}
 	o.NoChain = true
 	o.States = b.BatchStates(recordstore.InputLogState)

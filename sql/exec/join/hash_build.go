@@ -55,7 +55,7 @@ type buildSender struct {
 	replayed    bool
 	checkpoint  flow.Epoch
 
-	framer   framer
+	encoder  *block.Encoder
 	columns  []table.Vector
 	key      []*table.Vector
 	rows     []int32
@@ -64,7 +64,7 @@ type buildSender struct {
 
 func newBuildSender(stage *buildStage, checkpoints bool) *buildSender {
 	stored, layout := stage.layout()
-	return &buildSender{checkpoints: checkpoints, stored: stored, layout: layout, framer: newFramer(layout.Types),
+	return &buildSender{checkpoints: checkpoints, stored: stored, layout: layout, encoder: block.NewEncoder(layout.Types),
 		columns: make([]table.Vector, len(stored))}
 }
 
@@ -106,7 +106,7 @@ func (s *buildSender) broadcastRows(c *table.Chunk) error {
 	s.key = s.layout.KeyOf(c, s.key)
 	s.rows = resized(s.rows, c.Len())
 	c.Chosen = withoutNulls(s.key, eval.Selection(c), s.rows)
-	return s.broadcast(buildMessage{Chunk: table.Chunk{Rows: 1, Columns: []table.Vector{{Texts: []string{s.framer.frames(c)}}}}})
+	return s.broadcast(buildMessage{Chunk: table.Chunk{Rows: 1, Columns: []table.Vector{{Texts: []string{s.encoder.Frames(c)}}}}})
 }
 
 func (s *buildSender) broadcast(m buildMessage) error {

@@ -37,7 +37,7 @@ type hashJoin struct {
 	// These are used if there is no log.
 	pass    *joinPass
 	waiting *block.Queue
-	framer  framer
+	encoder *block.Encoder
 
 	log     *recordstore.InputLog
 	legacy  [2]base.Lists
@@ -75,7 +75,7 @@ func (j *hashJoin) Open(ctx *operator.Context) (err error) {
 	if j.log == nil {
 		j.pass = j.grace.newPass(0)
 		j.waiting = newQueue(ctx, "the hash join")
-		j.framer = newFramer(j.layouts[0].Types)
+		j.encoder = block.NewEncoder(j.layouts[0].Types)
 		return nil
 	}
 	for side := range j.legacy {
@@ -120,7 +120,7 @@ func (in *hashJoinInlet) add(c *table.Chunk) error {
 	case in.ended[1]:
 		return in.pass.addLeft(c)
 	}
-	return in.waiting.Add(in.framer.frames(c))
+	return in.waiting.Add(in.encoder.Frames(c))
 }
 
 func (j *hashJoin) Barrier(flow.Barrier) ([]byte, error) {

@@ -3,6 +3,7 @@ package join
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/internal/base/vector"
@@ -103,7 +104,7 @@ func (p *hashProbe) begin(h *hashTable) {
 func (p *hashProbe) indexRanges() {
 	h := p.cursor.hashTable
 	p.untilIndex = math.MaxInt64
-	if !h.hasLongChains() {
+	if !h.hasLongRuns() {
 		return
 	}
 	if p.rangeMemory == nil {
@@ -147,7 +148,7 @@ func (p *hashProbe) probe(c *table.Chunk, key []*table.Vector) (err error) {
 	case p.cursor.unique():
 		err = p.joinFirstCandidates(c, rows, matches)
 	default:
-		err = p.joinChains(c, rows, matches)
+		err = p.joinRuns(c, rows, matches)
 	}
 	if err != nil || p.kind == logical.Inner || p.kind == logical.Right {
 		return err
@@ -175,14 +176,12 @@ func (p *hashProbe) joinFirstCandidates(c *table.Chunk, rows, matches []int32) e
 	return p.emitPairs(c, true)
 }
 
-// joinChains joins each row with all rows of the table that have its key.
-func (p *hashProbe) joinChains(c *table.Chunk, rows, matches []int32) error {
-	next := p.cursor.next
-	matched := p.matched[0]
-	existence := p.existence()
+// joinRuns joins each row with all rows of the table that have its key.
+func (p *hashProbe) joinRuns(c *table.Chunk, rows, matches []int32) error {
+	spans := p.cursor.runsOf(matches)
 	indexed := p.ranges.prepare(c, rows)
 	// One candidate often decides a semi or anti join, which would otherwise collect a chunk of pairs for one row.
-	firstTested := existence && !indexed
+	firstTested := p.existence() && !indexed
 	if firstTested {
 		if err := p.joinFirstCandidates(c, rows, matches); err != nil {
 			return err
@@ -199,26 +198,43 @@ func (p *hashProbe) joinChains(c *table.Chunk, rows, matches []int32) error {
 			}
 			break
 		}
-		at := matches[n]
-		if firstTested && !matched[row] {
-			at = next[at-1]
-		}
-		for ; at != 0 && (!existence || !matched[row]); at = next[at-1] {
+		if !firstTested {
 			p.lefts = append(p.lefts, row)
-			p.rights = append(p.rights, at-1)
-			if len(p.lefts) == eval.RowsPerChunk {
-				if err := p.emitPairs(c, false); err != nil {
-					return err
-				}
-			}
+			p.rights = append(p.rights, matches[n]-1)
+		}
+		if err := p.addPairs(c, row, p.cursor.runs[spans[n][0]:spans[n][1]]); err != nil {
+			return err
 		}
 	}
 	return p.emitPairs(c, false)
 }
 
+// addPairs adds candidate pairs for a left row, and leaves room for at least one more.
+func (p *hashProbe) addPairs(c *table.Chunk, row int32, rights []int32) error {
+	for {
+		if len(p.lefts) == eval.RowsPerChunk {
+			if err := p.emitPairs(c, false); err != nil {
+				return err
+			}
+		}
+		if len(rights) == 0 || p.existence() && p.matched[0][row] {
+			return nil
+		}
+		from := len(p.lefts)
+		n := min(len(rights), eval.RowsPerChunk-from)
+		p.rights = append(p.rights, rights[:n]...)
+		p.lefts = slices.Grow(p.lefts, n)[:from+n]
+		lefts := p.lefts[from:]
+		for i := range lefts {
+			lefts[i] = row
+		}
+		rights = rights[n:]
+	}
+}
+
 // probeRanges collects the candidate pairs of some rows from the range index.
 func (p *hashProbe) probeRanges(c *table.Chunk, rows, matches []int32) (err error) {
-	if p.existence() { // as in joinChains
+	if p.existence() { // as in joinRuns
 		if err := p.emitPairs(c, false); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/bits"
 
+	"github.com/weirflow/weir/internal/base/prefetch"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/table"
@@ -23,8 +24,10 @@ type hashTable struct {
 	keyBitmap
 	before []int32 // for each word of the bitmap, the number of set bits in earlier words
 	first  []int32
-	// next has, for each row, the next one with its key. It is nil if the keys are unique.
-	next []int32
+	// runs has the further rows of each key, numbered from 0 and preceded by their count. A linked list would cost a cache
+	// miss for each match, and none could overlap. runOf has the start of the run for the first row of each key, where 0 is
+	// an empty run. Both are nil if the keys are unique.
+	runs, runOf []int32
 	// collides has, for the first row of each key, that of another key with the same position. It may be nil.
 	collides []int32
 }
@@ -40,7 +43,7 @@ type keyBitmap struct {
 const (
 	maxHashTableRows = math.MaxInt32 / 2
 	// indexBytesPerRow is reserved for the index before it is built.
-	indexBytesPerRow = 16
+	indexBytesPerRow = 20
 	// A key is dense if its range has at most densePositionsPerRow values for each row. Otherwise the bitmap has
 	// hashedPositionsPerRow.
 	densePositionsPerRow  = 64
@@ -55,7 +58,7 @@ func newHashTable(layout block.Layout) *hashTable {
 
 // size returns the memory of an indexed table.
 func (h *hashTable) size() int64 {
-	return h.Bytes() + 8*int64(len(h.words)) + 4*int64(len(h.before)+len(h.first)+len(h.next)+len(h.collides))
+	return h.Bytes() + 8*int64(len(h.words)) + 4*int64(len(h.before)+len(h.first)+len(h.runs)+len(h.runOf)+len(h.collides))
 }
 
 // release lets other tables reuse the memory. It does nothing if h is nil.
@@ -101,7 +104,7 @@ func (h *hashTable) markDense(positions uint64) {
 	if span >= max(positions, densePositionsPerRow*uint64(h.Len())) {
 		return
 	}
-	words := make([]uint64, (span+1)/64+1)
+	words := prefetch.Table[uint64](int((span+1)/64 + 1))
 	for _, c := range h.chunks(key) {
 		for _, x := range c.Columns[key[0]].Integers {
 			p := uint64(x - least)
@@ -118,7 +121,7 @@ func (h *hashTable) index(positions uint64) {
 	var key []*table.Vector
 	h.markDense(positions)
 	if !h.dense {
-		h.words = make([]uint64, hashedPositionsPerRow*h.Len()/64+1)
+		h.words = prefetch.Table[uint64](hashedPositionsPerRow*h.Len()/64 + 1)
 		for _, c := range h.chunks(h.layout.Key) {
 			key = h.layout.KeyOf(c, key)
 			for _, p := range f.hashPositions(key, eval.Selection(c)) {
@@ -126,13 +129,13 @@ func (h *hashTable) index(positions uint64) {
 			}
 		}
 	}
-	h.before = make([]int32, len(h.words))
+	h.before = prefetch.Table[int32](len(h.words))
 	n := 0
 	for i, word := range h.words {
 		h.before[i] = int32(n)
 		n += bits.OnesCount64(word)
 	}
-	h.first = make([]int32, n)
+	h.first = prefetch.Table[int32](n)
 	for from, c := range h.chunks(h.layout.Key) {
 		key = h.layout.KeyOf(c, key)
 		if h.dense {
@@ -141,20 +144,46 @@ func (h *hashTable) index(positions uint64) {
 			f.insertHashed(key, eval.Selection(c), from)
 		}
 	}
-	for row := len(h.next) - 1; row >= 0; row-- { // Backwards, so that each chain is in the order of the input.
-		if head := -h.next[row]; head > 0 {
-			h.next[row] = h.next[head-1]
-			h.next[head-1] = int32(row + 1)
+	if !h.unique() {
+		h.fillRuns()
+	}
+}
+
+// addDuplicate notes that a row has the key of an earlier one. Until fillRuns, runOf has the negative of that head for
+// the row, and the number of its duplicates for the head.
+func (h *hashTable) addDuplicate(row, head int32) {
+	if h.runOf == nil {
+		h.runOf = prefetch.Table[int32](h.Len())
+	}
+	h.runOf[row-1] = -head
+	h.runOf[head-1]++
+}
+
+func (h *hashTable) fillRuns() {
+	size := int32(1)
+	for row, count := range h.runOf {
+		if count > 0 {
+			h.runOf[row] = size
+			size += count + 1
+		}
+	}
+	h.runs = prefetch.Table[int32](int(size))
+	for row, negative := range h.runOf {
+		if negative < 0 {
+			run := h.runs[h.runOf[-negative-1]:]
+			run[0]++
+			run[run[0]] = int32(row)
 		}
 	}
 }
 
-// addDuplicate notes that a row has the key of an earlier one. Until index links them, next has that row's negative.
-func (h *hashTable) addDuplicate(row, head int32) {
-	if h.next == nil {
-		h.next = make([]int32, h.Len())
+// duplicates returns the further rows with the key of a first row, in the order of the input.
+func (h *hashTable) duplicates(head int32) []int32 {
+	if h.unique() {
+		return nil
 	}
-	h.next[row-1] = -head
+	start := h.runOf[head-1]
+	return h.runs[start+1:][:h.runs[start]]
 }
 
 func (h *hashTable) insertDense(values []int64, from int32) {
@@ -198,7 +227,7 @@ func (f *tableCursor) insertHashed(key []*table.Vector, rows []int32, from int32
 				continue
 			}
 			if f.collides == nil {
-				f.collides = make([]int32, f.Len())
+				f.collides = prefetch.Table[int32](f.Len())
 			}
 			claim(&f.collides[f.candidates[i]], f.pending[i])
 		}
@@ -210,20 +239,20 @@ func (h *hashTable) rank(position uint64) int32 {
 	return h.before[position/64] + int32(bits.OnesCount64(h.words[position/64]&(1<<(position%64)-1)))
 }
 
-func (h *hashTable) unique() bool { return h.next == nil }
+func (h *hashTable) unique() bool { return h.runOf == nil }
 
-// follow returns the successor of a row in next or collides.
-func follow(links []int32, row int32) int32 {
-	if links == nil {
+// collision returns the first row of the next key with the position of a first row, or 0.
+func (h *hashTable) collision(head int32) int32 {
+	if h.collides == nil {
 		return 0
 	}
-	return links[row-1]
+	return h.collides[head-1]
 }
 
 // heads yields the first row of each key.
 func (h *hashTable) heads(yield func(int32) bool) {
 	for _, head := range h.first {
-		for ; head != 0; head = follow(h.collides, head) {
+		for ; head != 0; head = h.collision(head) {
 			if !yield(head) {
 				return
 			}

@@ -59,9 +59,7 @@ func TestHashTable(t *testing.T) {
 			}
 			got := make([][]int32, c.Rows)
 			for n, row := range rows {
-				for at := first[n]; at != 0; at = follow(h.next, at) {
-					got[row] = append(got[row], at-1)
-				}
+				got[row] = append([]int32{first[n] - 1}, h.duplicates(first[n])...)
 			}
 			for i, k := range c.Columns[0].Integers {
 				if null := c.Columns[0].Null(i); null && got[i] != nil || !null && !slices.Equal(got[i], want[k]) {

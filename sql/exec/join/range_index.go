@@ -89,14 +89,11 @@ func (x *rangeIndex) reset() {
 	}
 }
 
-// hasLongChains reports whether a table has many rows for each key.
-func (h *hashTable) hasLongChains() bool {
+// hasLongRuns reports whether a table has many rows for each key.
+func (h *hashTable) hasLongRuns() bool {
 	pairs := int64(0)
 	for head := range h.heads {
-		n := int64(0)
-		for at := head; at != 0; at = follow(h.next, at) {
-			n++
-		}
+		n := int64(1 + len(h.duplicates(head)))
 		pairs += n * n
 	}
 	return pairs >= minRangeCandidates*int64(h.Len())
@@ -116,11 +113,12 @@ func (x *rangeIndex) build(h *hashTable) {
 	by := x.searched[0]
 	for head := range h.heads {
 		from := len(x.rows)
-		for at := head; at != 0; at = follow(h.next, at) {
-			if !by.values.Null(int(at-1)) && (x.pruned == nil || !x.pruned.values.Null(int(at-1))) {
-				x.rows = append(x.rows, at-1)
-			}
+		x.rows = append(append(x.rows, head-1), h.duplicates(head)...)
+		kept := eval.NonNull(&by.values, x.rows[from:], x.rows[from:])
+		if x.pruned != nil {
+			kept = eval.NonNull(&x.pruned.values, kept, kept)
 		}
+		x.rows = x.rows[:from+len(kept)]
 		slices.SortFunc(x.rows[from:], func(a, b int32) int {
 			return cmp.Or(by.compare(&by.values, int(a), &by.values, int(b)), cmp.Compare(a, b))
 		})

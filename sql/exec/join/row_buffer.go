@@ -12,13 +12,13 @@ import (
 // rowBuffer stores its input until some build stages are complete. It takes the place of a gatedSource where the same
 // rows also feed one of those stages. It must be the head of its chain, or it would hold up the end of that stage.
 //
-// In a job without checkpoints, it receives the frames of a bufferSender instead of chunks, and stores them as they are.
+// In a job without checkpoints, it receives frames instead of chunks, and stores them as they are.
 type rowBuffer struct {
 	base.Operator[table.Chunk]
 	checkpoints bool
 	reader      stageReader
 	types       []table.Type
-	framer      framer
+	encoder     *block.Encoder
 	decoder     *block.Decoder
 	log         rowLog
 	queue       *block.Queue // if there is no log
@@ -28,7 +28,7 @@ type rowBuffer struct {
 }
 
 func newRowBuffer(types []table.Type, checkpoints bool) *rowBuffer {
-	return &rowBuffer{checkpoints: checkpoints, types: types, framer: newFramer(types), decoder: block.NewDecoder(types)}
+	return &rowBuffer{checkpoints: checkpoints, types: types, encoder: block.NewEncoder(types), decoder: block.NewDecoder(types)}
 }
 
 func (b *rowBuffer) read(stages []*buildStage) { b.reader.read(stages) }
@@ -66,7 +66,7 @@ func (b *rowBuffer) Receive(batch *flow.Batch[table.Chunk]) (err error) {
 		case b.log.enabled():
 			b.log.add(c)
 		default:
-			err = b.queue.Add(b.framer.frames(c))
+			err = b.queue.Add(b.encoder.Frames(c))
 		}
 	}
 	return err
@@ -131,29 +131,4 @@ func (b *rowBuffer) Close() error {
 	b.queue.Close()
 	b.reader.close()
 	return nil
-}
-
-// bufferSender borrows the input of a rowBuffer. An exchange of chunks would make their producer flatten and copy them,
-// for all of its receivers.
-type bufferSender struct {
-	base.Operator[rowenc.Encoded]
-	framer  framer
-	records flow.Batch[rowenc.Encoded]
-}
-
-func (s *bufferSender) Inlet(flow.Port) any { return s }
-
-// Borrows implements [base.Borrower].
-func (*bufferSender) Borrows() bool { return true }
-
-func (s *bufferSender) Receive(b *flow.Batch[table.Chunk]) (err error) {
-	for i := 0; i < len(b.Values) && err == nil; i++ {
-		c := &b.Values[i]
-		s.Count(c)
-		if c.Len() > 0 {
-			s.records.Values = append(s.records.Values[:0], rowenc.Encoded{Row: s.framer.frames(c)})
-			err = s.Out.Send(&s.records)
-		}
-	}
-	return err
 }

@@ -21,6 +21,7 @@ type tableCursor struct {
 	positions                    []uint64
 	found, matches               []int32
 	pending, candidates, indexes []int32
+	spans                        [][2]int32
 	entries                      []int32
 	differs                      []bool
 	stored                       block.Buffer
@@ -87,6 +88,20 @@ func (f *tableCursor) find(key []*table.Vector, rows []int32, wantMatches bool) 
 		matches[i] = h.first[h.rank(uint64(values[row]-h.minimum))]
 	}
 	return found, matches
+}
+
+// runsOf returns the range of runs that has the duplicates of each first row. It is valid until the next call.
+func (f *tableCursor) runsOf(heads []int32) [][2]int32 {
+	f.spans = resized(f.spans, len(heads))
+	spans := f.spans
+	h := f.hashTable
+	for i, head := range heads { // Loops of their own let the cache misses overlap.
+		spans[i][0] = h.runOf[head-1] + 1
+	}
+	for i := range spans {
+		spans[i][1] = spans[i][0] + h.runs[spans[i][0]-1]
+	}
+	return spans
 }
 
 // findCoded looks up each entry of a dictionary once.
@@ -162,7 +177,7 @@ func (f *tableCursor) verify(key []*table.Vector, rows, matches []int32) {
 		for i, differ := range differs {
 			if differ {
 				index := f.indexes[i]
-				matches[index] = follow(f.collides, matches[index])
+				matches[index] = f.collision(matches[index])
 				f.pending[n] = rows[index]
 				f.candidates[n] = matches[index] - 1
 				f.indexes[n] = index

@@ -3,7 +3,6 @@ package join
 import (
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/operator"
-	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/sql/exec/recordstore"
@@ -34,20 +33,6 @@ func (l *rowLog) replay(to func(*table.Chunk) error) error {
 	}
 	decoder := block.NewDecoder(l.types)
 	return l.Replay(func(_ int, records []rowenc.Encoded) error { return decoder.Records(records, to) })
-}
-
-// framer serialises chunks.
-type framer struct {
-	encoder *block.Encoder
-	buf     []byte
-}
-
-func newFramer(types []table.Type) framer { return framer{encoder: block.NewEncoder(types)} }
-
-// frames returns the selected rows as a string that may be retained.
-func (f *framer) frames(c *table.Chunk) string {
-	f.buf = f.encoder.Append(f.buf[:0], c.Columns, eval.Selection(c))
-	return string(f.buf)
 }
 
 // newQueue returns a queue for rows that must wait. name describes the operator in memory reports.

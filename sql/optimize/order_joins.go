@@ -83,7 +83,7 @@ func (p *joinPlanner) plan(n logical.Node, wanted []int) logical.Node {
 	switch n := n.(type) {
 	case *logical.Join:
 		if n.Kind == logical.Right {
-			return p.plan(asLeftJoin(n), wanted)
+			return p.plan(swapped(n, logical.Left), wanted)
 		}
 		if n.Kind != logical.Full {
 			return p.fixedJoin(n, wanted)
@@ -175,15 +175,15 @@ func (p *joinPlanner) reducesRight(j *logical.Join) bool {
 	return left.rows < max(right.rows, right.peak/2) && keyBytes <= p.broadcastBytes
 }
 
-// asLeftJoin rewrites a right join.
-func asLeftJoin(n *logical.Join) logical.Node {
+// swapped rewrites an outer join as one of the given kind, with its inputs exchanged.
+func swapped(n *logical.Join, kind logical.JoinKind) logical.Node {
 	at := map[int]int{}
 	left := len(n.Left.Columns())
 	right := len(n.Right.Columns())
 	for c := range left + right {
 		at[c] = (c + right) % (left + right)
 	}
-	j := &logical.Join{Place: n.Place, Kind: logical.Left, Left: n.Right, Right: n.Left, LeftKeys: n.RightKeys, RightKeys: n.LeftKeys}
+	j := &logical.Join{Place: n.Place, Kind: kind, Left: n.Right, Right: n.Left, LeftKeys: n.RightKeys, RightKeys: n.LeftKeys}
 	if n.Residual != nil {
 		j.Residual = logical.Remap(n.Residual, at)
 	}

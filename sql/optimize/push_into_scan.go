@@ -9,8 +9,8 @@ import (
 )
 
 // pushIntoScan moves into each scan the conjuncts of the filter directly above it that its table supports, and copies
-// the limit above that. An inexact conjunct also stays in the filter. The rule must be the last one, because no other
-// rule looks at the predicates of a scan.
+// the limit above that. An inexact conjunct also stays in the filter. The rule must follow all that rewrite predicates,
+// because they do not look at those of a scan.
 //
 // Nothing is pushed into a scan that generates watermarks: they derive from all rows of the table, and would otherwise
 // depend on what the source skips. Nor is anything pushed into a scan of a changelog.

@@ -34,6 +34,11 @@ func nodesOf[N logical.Node](n logical.Node) (all []N) {
 // eachExpr calls f for each expression of a plan.
 func eachExpr(n logical.Node, f func(logical.Expr)) {
 	logical.Walk(n, func(n logical.Node) {
+		if scan, ok := n.(*logical.Scan); ok {
+			for _, p := range scan.Predicates {
+				f(p.Expr)
+			}
+		}
 		logical.RewriteExprs(n, func(e logical.Expr) logical.Expr {
 			f(e)
 			return e

@@ -95,6 +95,7 @@ var rules = []rule{
 	{"null_safe_keys", infallible(addNullSafeKeys), 0},
 	{"partition_predicates", infallible(pushPartitionPredicates), batch},
 	{"anti_joins", forEach(findAntiJoin), batch},
+	{"unused_joins", infallible(removeUnusedJoins), batch},
 	{"redundant_distinct", infallible(removeRedundantDistinct), batch},
 	{"merge_scans", infallible(mergeScans), batch},
 	{"share_sums", forEach(shareSums), batch},
@@ -108,11 +109,13 @@ var rules = []rule{
 	{"preaggregate_joins", infallible(preaggregateJoins), batch},
 	{"reduce_builds", reduceBuilds, batch},
 	{"reduce_set_operations", reduceSetOperations, batch},
+	{"outer_build_side", swapOuterJoins, batch},
 	{"range_joins", infallible(addRangeJoins), 0},
 	{"common_subexpressions", forEach(hoistCommonSubexpressions), batch},
 	{"cascade_rollups", infallible(cascadeRollups), batch},
 
-	{"push_into_scan", infallible(pushIntoScan), 0}, // must be last
+	{"push_into_scan", infallible(pushIntoScan), 0}, // no later rule may rewrite a predicate
+	{"limit_exists", infallible(limitExists), batch},
 }
 
 // infallible adapts a rule that needs no options and cannot fail.

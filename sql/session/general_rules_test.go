@@ -90,6 +90,17 @@ var ruleQueries = map[string][]string{
 			"{||WHERE id + 0 <> id|WHERE k IN (SELECT id FROM a)} GROUP BY {ROLLUP (s, x, k % 2)|s, ROLLUP (k % 2, x)|ROLLUP (x, (s, k % 2), x)|CUBE (s, x), k % 2}",
 		"WITH t AS (SELECT s, x, count(*) AS c, sum(k) AS v FROM big GROUP BY ROLLUP (s, x)) SELECT t.s, t.c, u.{c|v} FROM t JOIN t u ON t.s = u.s AND u.x IS NULL",
 	},
+	"unused_joins": {
+		"WITH t AS (SELECT x, max(y) AS y FROM b GROUP BY x{||, k}) SELECT a.id{||, t.y|, u.y} FROM a {LEFT|LEFT|FULL} JOIN t ON t.x = a.x {|AND t.y > a.y} " +
+			"{LEFT|LEFT|} JOIN t u ON u.x {||/ 2} = {t.y|a.k} {||WHERE t.y IS NULL}",
+	},
+	"outer_build_side": {
+		"SELECT count(*), count(a.id), sum(a.y * big.x), count(big.id) FROM a {LEFT|FULL} JOIN big ON a.{x|id} = big.{k|id} {||AND a.y < big.x}",
+	},
+	"limit_exists": {
+		"SELECT id, {|NOT} EXISTS (SELECT 1 FROM $FILE WHERE {k = 5|id = 41999|k = 3}) FROM a WHERE {|NOT} EXISTS (SELECT 1 FROM $FILE f WHERE {x = 1|x = 4|f.id = a.id * 600})",
+		"SELECT id{|, c} FROM a, (SELECT {count(*)|count(*) - 30000} AS c FROM $FILE) t WHERE c > {0|0|30000}",
+	},
 	"common_subexpressions": {
 		"SELECT x * y, x * y + k, (x * y + k) * 2, upper(s), {length(upper(s))|try_cast(upper(s) AS int)}, CASE WHEN x <> 0 THEN y / x END, x = 0 OR y / x > 1 FROM a",
 		"SELECT x + k, sum((x + k) * y), max((x + k) * y + 1), sum(y / x) FILTER (WHERE x > 0), sum(y / x + 1) FILTER (WHERE x < 0), " +
@@ -100,6 +111,10 @@ var ruleQueries = map[string][]string{
 // TestBatchRules compares the results of random queries with those without one rule, and without any optional rule.
 func TestBatchRules(t *testing.T) {
 	sessions := sessionsWith(t, ruleTables(rand.New(rand.NewPCG(63, 1))))
+	file := "'" + t.TempDir() + "/big.parquet'"
+	if _, err := sessions[0].ask(t, "COPY (SELECT * FROM big) TO "+file); err != nil {
+		t.Fatal(err)
+	}
 	var plan string
 	for _, s := range sessions[:2] {
 		s.testing.compiled = func(ctx context.Context, s *Session, p *physical.Plan) (*physical.Plan, error) {
@@ -117,6 +132,7 @@ func TestBatchRules(t *testing.T) {
 					all := strings.Split(text[1:len(text)-1], "|")
 					return all[r.IntN(len(all))]
 				})
+				query = strings.ReplaceAll(query, "$FILE", file)
 				s := sessions[r.IntN(4)/3]
 				s.testing.without = rule
 				without, err := s.ask(t, query)

@@ -36,7 +36,7 @@ func versionOf(f inFile, path string, size int64) (fileVersion, bool) {
 	if in, ok := f.(*input); ok {
 		f = in.inFile
 	}
-	if b, ok := f.(*bucketFile); ok { // Only the immutable data files of tables are opened without a version.
+	if b, ok := f.(*bucketFile); ok && b.Info.Version != "" {
 		return fileVersion{path: path, size: size, object: b.Info.Version}, true
 	}
 	info, err := f.Stat()

@@ -91,7 +91,7 @@ func (c *parquetChunks) filterRows() error {
 			continue
 		}
 		v := c.of[f.columns[0]]
-		if v.schema == nil || !v.Loaded() {
+		if v.schema == nil || v.wider != nil || !v.Loaded() { // A conversion can fail.
 			continue
 		}
 		err := c.take(v)

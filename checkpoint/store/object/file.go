@@ -75,7 +75,7 @@ func OpenFile(ctx context.Context, b Bucket, info Info) *File {
 }
 
 // Expect declares the ranges that will be read soon, and replaces any that were declared before. Each range is read
-// sequentially from its start.
+// from its start on, and parts of it may be skipped.
 func (f *File) Expect(ranges ...Range) {
 	if f.Info.Size <= small {
 		return
@@ -171,6 +171,15 @@ func (f *File) spend(p *piece) {
 	}
 }
 
+// dropSkipped drops the pieces of p's extent that were not read to their ends, except the one just before p.
+func (f *File) dropSkipped(p *piece) {
+	for _, q := range slices.Clone(f.pieces) {
+		if q.of == p.of && q.To < p.From && q != p.of.spent {
+			f.drop(q)
+		}
+	}
+}
+
 func (f *File) drop(p *piece) {
 	f.pieces = slices.DeleteFunc(f.pieces, func(q *piece) bool { return q == p })
 	f.held -= p.To - p.From
@@ -188,6 +197,7 @@ func (f *File) ReadAt(p []byte, at int64) (int, error) {
 		}
 		piece := f.find(at, int64(len(p)-n))
 		if e := piece.of; e != nil && !piece.touched {
+			f.dropSkipped(piece)
 			f.ahead(e)
 		}
 		piece.touched = true

@@ -20,6 +20,7 @@ import (
 	"github.com/weirflow/weir/checkpoint/store/storetest"
 	"github.com/weirflow/weir/connector/collect/sinktest"
 	"github.com/weirflow/weir/operator"
+	"github.com/weirflow/weir/table"
 )
 
 // TestBucketColumns reads one column of eight, and so fetches little of the file.
@@ -55,8 +56,13 @@ func TestBucketColumns(t *testing.T) {
 	if part := s.Read() - before; part > whole/4 {
 		t.Errorf("%d bytes were fetched for one column, %d for all", part, whole)
 	}
+	before = s.Read()
+	scanned := scanTexts(t, openTable(t, dir, nil), table.ScanRequest{Columns: []string{"C"}}, (*chunkReader).Lend, map[string]bool{})
+	if part := s.Read() - before; part > whole/4 || len(scanned) != len(rows) {
+		t.Fatalf("a scan of %d rows has fetched %d bytes for one column, %d for all", len(scanned), part, whole)
+	}
 	for i, v := range some.values {
-		if v.C != rows[i].C {
+		if v.C != rows[i].C || scanned[i][0] != v.C {
 			t.Fatalf("row %d is another", i)
 		}
 	}

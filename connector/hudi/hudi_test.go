@@ -13,6 +13,7 @@ import (
 	_ "github.com/weirflow/weir/checkpoint/store/s3"
 	"github.com/weirflow/weir/checkpoint/store/storetest"
 	"github.com/weirflow/weir/connector"
+	"github.com/weirflow/weir/connector/collect/scantest"
 	"github.com/weirflow/weir/connector/collect/sourcetest"
 	"github.com/weirflow/weir/connector/file"
 	"github.com/weirflow/weir/flow"
@@ -374,6 +375,7 @@ func TestDriver(t *testing.T) {
 	if s := defined.Schema(); !slices.Equal(s.Names(), append(slices.Clone(metaFields), "n", "city")) {
 		t.Errorf("the columns are %q", s.Names())
 	}
+	scantest.Check(t, defined.(connector.TableProvider), scantest.Options{Rounds: 4})
 	w.set(w.groups[oslo].path, []byte("The scan must not open this file."))
 	inRome, err := table.PredicateOf(table.Equal("city", "Rome"), table.Text.Of())
 	must(t, err)

@@ -115,7 +115,11 @@ func (o *partialSort) add(c *table.Chunk) error {
 			o.truncate()
 		}
 	}
-	if size := o.buffer.size(); size <= maxRunBytes && o.memory.TryResize(size) {
+	most := int64(maxRunBytes)
+	if o.Batch.Memory > 0 { // In batch mode, the head of the chain has the same budget.
+		most = min(most, int64(o.Batch.Memory)/2)
+	}
+	if size := o.buffer.size(); size <= most && o.memory.TryResize(size) {
 		return nil
 	}
 	defer o.buffer.shrink(o.memory)

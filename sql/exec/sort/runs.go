@@ -1,14 +1,12 @@
 package sort
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/eval"
-	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/table"
 )
@@ -76,7 +74,7 @@ func (r *runs) merge(emit Emit) error {
 	if len(r.all) == 0 {
 		return nil
 	}
-	const copies = 4 // A frame is read, decoded, buffered and sorted.
+	const copies = 4 // A frame is read, decoded, joined and sorted.
 	fanIn := min(len(r.all), maxFanIn)
 	for !r.memory.TryResize(copies*int64(fanIn)*int64(r.largest)) && fanIn > minFanIn {
 		fanIn = max(fanIn*3/4, minFanIn)
@@ -139,8 +137,7 @@ func (r *runs) mergeSome(frames *Spool, some [][]int, emit Emit) error {
 		heads[i] = &head{frames: run, decoder: block.NewDecoder(r.types)}
 	}
 	compare := compareBy(r.keys)
-	leading := newBuffer(r.types, r.keys)
-	defer leading.free()
+	leading := newLeadingRows(r.types, r.keys)
 	for {
 		for _, h := range heads {
 			if err := h.fill(frames); err != nil {
@@ -148,42 +145,12 @@ func (r *runs) mergeSome(frames *Spool, some [][]int, emit Emit) error {
 			}
 		}
 		heads = slices.DeleteFunc(heads, func(h *head) bool { return len(h.rows) == 0 })
-		if len(heads) < 2 || leading.rows.Len() >= eval.RowsPerChunk/2 || leading.rows.Bytes() >= base.BytesPerChunk {
-			if err := leading.drain(noLimit, emit); err != nil {
-				return err
-			}
-		}
-		switch len(heads) {
-		case 0:
+		if len(heads) == 0 {
 			return nil
-		case 1:
-			h := heads[0]
-			if err := emit.Rows(h.chunk.Columns, h.chunk.Rows, h.rows); err != nil {
-				return err
-			}
-			h.rows = nil
-		default:
-			takeLeading(leading.rows, heads, compare)
 		}
-	}
-}
-
-// takeLeading moves the rows up to the earliest end of a current frame to a block. Earlier runs win ties.
-func takeLeading(to *block.Block, heads []*head, compare rowComparator) {
-	first := slices.MinFunc(heads, func(a, b *head) int {
-		return compare(a.chunk.Columns, a.chunk.Rows-1, b.chunk.Columns, b.chunk.Rows-1)
-	})
-	tied := -1
-	for _, h := range heads {
-		n, _ := slices.BinarySearchFunc(h.rows, &first.chunk, func(row int32, end *table.Chunk) int {
-			return cmp.Or(compare(h.chunk.Columns, int(row), end.Columns, end.Rows-1), tied)
-		})
-		if n > 0 {
-			to.Append(h.chunk.Columns, h.rows[:n])
-			h.rows = h.rows[n:]
-		}
-		if h == first {
-			tied = 1
+		leading.take(heads, compare)
+		if err := leading.emit(emit); err != nil {
+			return err
 		}
 	}
 }

@@ -63,6 +63,9 @@ func newFrameAggregate(o *sortedOver, f *logical.WindowFunction) *frameAggregate
 		a.evaluate = a.rescan
 		o.dependsOn(-wholePartition)
 		o.dependsOn(wholePartition)
+	case hasMovingPercentile(f.Aggregate):
+		a.evaluate = (&movingPercentile{frameAggregate: a}).move
+		o.dependsOn(-wholePartition)
 	case a.collects:
 		a.evaluate = a.rescan
 		o.dependsOn(-wholePartition)

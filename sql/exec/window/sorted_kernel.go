@@ -185,7 +185,7 @@ func addDecimal(sum *eval.Partial, x table.Number) (err error) {
 	switch {
 	case sum.Rows == 0 && x.Scale >= 0:
 		sum.Number = x
-	case x.Scale == sum.Number.Scale && isSmall(x) && isSmall(sum.Number):
+	case x.Scale == sum.Number.Scale && max(x.High, ^x.High, sum.Number.High, ^sum.Number.High) < 1<<60: // It has at most 38 digits.
 		addExactly(&sum.Number, x)
 	default:
 		sum.Number, err = sum.Number.AddRounded(x)

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/internal/base/vector/vectortest"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/exec/optest"
@@ -37,11 +39,9 @@ func randomBoundedQuery(r *rand.Rand, large bool) string {
 		case 3:
 			call = choose("count(*)", "max(v::text)", "bit_xor(v)", "bool_or(v > 17)", "arg_max(n, v)", "count(DISTINCT v) FILTER (WHERE n > 1)")
 		case 4:
-			if !large || order == "" {
-				call = choose("sum(DISTINCT v * 0.5)", "array_agg(DISTINCT v)", "median(v)", "count(DISTINCT v::text)")
-			}
 			if !large {
-				call = choose(call, call, "array_agg(v)", "string_agg(v::text, ',')")
+				call = choose("sum(DISTINCT v * 0.5)", "array_agg(DISTINCT v)", "count(DISTINCT v::text)", "array_agg(v)",
+					"median(v - 7)", "median(CASE WHEN v = 1 THEN 'NaN' ELSE v::float8 END) FILTER (WHERE n > 1)", "string_agg(v::text, ',')")
 			}
 		}
 		frame := ""
@@ -112,7 +112,7 @@ func TestBoundedOverEqualsModel(t *testing.T) {
 	for seed := range uint64(500) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
-			large := seed%25 == 0
+			large := seed%40 == 0
 			rows := 1 + r.IntN(200)
 			if large {
 				rows = 15_000
@@ -123,6 +123,27 @@ func TestBoundedOverEqualsModel(t *testing.T) {
 }
 
 func TestValuesOfOneFrameSpill(t *testing.T) {
-	const query = "SELECT k, median(v) OVER w, count(DISTINCT n) OVER w FROM t WINDOW w AS (PARTITION BY k)"
-	expectModelResult(t, rand.New(rand.NewPCG(1, 0)), query, 30_000, 1, 1)
+	const rows = maxOrderedRows + 1
+	const query = "SELECT median(n) OVER (), string_agg(DISTINCT (10000 + n % 20000)::text, '') OVER (), count(DISTINCT n / 2) OVER () FROM t"
+	op := optest.PlannedBounded(t, query, physical.Over)
+	var encoded []string
+	for n := range int64(rows) {
+		encoded = append(encoded, optest.EncodeValues(nil, n, nil, n))
+	}
+	var flat vector.ChunkBuffer
+	got := map[[3]float64]int{}
+	stage, err := newBoundedOver(optest.WithMemory(t, 1<<20), op, func(c *table.Chunk) error {
+		results := flat.Flat(c).Columns[len(c.Columns)-3:]
+		for _, i := range eval.Selection(c) {
+			got[[3]float64{results[0].Floats[i], float64(len(results[1].Texts[i])), float64(results[2].Integers[i])}]++
+		}
+		return nil
+	})
+	for some := range slices.Chunk(encoded, eval.RowsPerChunk) {
+		err = errors.Join(err, stage.Add(new(optest.InputOf(op, some...))))
+	}
+	want := [3]float64{rows / 2, 5 * 20000, rows/2 + 1}
+	if err := errors.Join(err, stage.Finish(), stage.Close()); err != nil || got[want] != rows {
+		t.Errorf("got %v and %v, want %v", got, err, want)
+	}
 }

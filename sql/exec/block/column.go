@@ -195,9 +195,3 @@ func (c *Column) GatherFlat(to *Buffer, rows []int32) table.Vector {
 	v := c.Gather(to, rows)
 	return *to.flat.Flat(&v, nil, len(rows))
 }
-
-// Null reports whether a row is NULL.
-func (c *Column) Null(row int32) bool { return c.nulls.pages != nil && c.nulls.at(row) }
-
-// Text returns a row of a column of strings.
-func (c *Column) Text(row int32) string { return c.texts.at(row) }

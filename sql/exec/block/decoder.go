@@ -15,8 +15,8 @@ import (
 // IsFrame reports whether the row of a record consists of frames.
 func IsFrame(row string) bool { return row != "" && row[0] == Mark }
 
-// FrameRows returns the number of rows in the first frame.
-func FrameRows(data string) int {
+// frameRows returns the number of rows in the first frame.
+func frameRows(data string) int {
 	data = data[1:]
 	return int(rowenc.Uvarint(&data))
 }

@@ -171,7 +171,7 @@ func (p *Partitions) Add(columns []table.Vector, rows []int32, hashes []uint64) 
 
 func (p *Partitions) addFrame(index int, frame string) error {
 	p.store.add(index, frame)
-	p.store.lists[index].rows += int64(FrameRows(frame))
+	p.store.lists[index].rows += int64(frameRows(frame))
 	return nil
 }
 

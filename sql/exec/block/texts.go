@@ -199,13 +199,6 @@ func (t *texts) dropDictionary() {
 	t.known.Forget()
 }
 
-func (t *texts) at(row int32) string {
-	if t.dictionary != nil {
-		return t.dictionary.Values.Texts[t.codes.at(row)]
-	}
-	return t.arena.text(t.refs.at(row))
-}
-
 // Strings are gathered in steps, so that their cache misses overlap. Their bytes are prefetched too, unless the arena is
 // small enough to stay in the CPU's cache.
 const (

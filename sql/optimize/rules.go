@@ -97,6 +97,7 @@ var rules = []rule{
 	{"anti_joins", forEach(findAntiJoin), batch},
 	{"unused_joins", infallible(removeUnusedJoins), batch},
 	{"redundant_distinct", infallible(removeRedundantDistinct), batch},
+	{"flatten_unions", forEach(flattenUnion), batch},
 	{"merge_scans", infallible(mergeScans), batch},
 	{"share_sums", forEach(shareSums), batch},
 	{"dependent_keys", forEach(dropDependentKeys), batch},

@@ -101,6 +101,9 @@ var ruleQueries = map[string][]string{
 		"SELECT id, {|NOT} EXISTS (SELECT 1 FROM $FILE WHERE {k = 5|id = 41999|k = 3}) FROM a WHERE {|NOT} EXISTS (SELECT 1 FROM $FILE f WHERE {x = 1|x = 4|f.id = a.id * 600})",
 		"SELECT id{|, c} FROM a, (SELECT {count(*)|count(*) - 30000} AS c FROM $FILE) t WHERE c > {0|0|30000}",
 	},
+	"flatten_unions": {
+		"WITH t AS (SELECT k, x FROM a UNION {ALL|} SELECT 1, {x|y} FROM b) SELECT {x, k|x, x|k + 1, x} FROM t UNION {ALL|} SELECT k, x FROM {a|t WHERE x > 2}",
+	},
 	"common_subexpressions": {
 		"SELECT x * y, x * y + k, (x * y + k) * 2, upper(s), {length(upper(s))|try_cast(upper(s) AS int)}, CASE WHEN x <> 0 THEN y / x END, x = 0 OR y / x > 1 FROM a",
 		"SELECT x + k, sum((x + k) * y), max((x + k) * y + 1), sum(y / x) FILTER (WHERE x > 0), sum(y / x + 1) FILTER (WHERE x < 0), " +

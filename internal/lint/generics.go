@@ -17,10 +17,10 @@ var genericLimits = map[string]int{
 	"flow":             40,
 	"flow/codec":       50,
 	"flow/keyhash":     50,
-	"operator":         1290, // keyed operators look for the entries of many records together
+	"operator":         1300, // keyed operators look for the entries of many records together
 	"operator/async":   585,
-	"operator/batch":   1620,
-	"operator/join":    685, // a table's rows are looked up by their keys
+	"operator/batch":   1660, // with loops that pass on and merge whole batches
+	"operator/join":    685,  // a table's rows are looked up by their keys
 	"operator/window":  220,
 	"sdk":              655,
 	"shuffle":          60,

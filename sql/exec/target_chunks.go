@@ -3,6 +3,7 @@ package exec
 import (
 	"reflect"
 
+	"github.com/weirflow/weir/connector"
 	"github.com/weirflow/weir/flow"
 	"github.com/weirflow/weir/graph"
 	"github.com/weirflow/weir/internal/base/vector"
@@ -26,50 +27,50 @@ type sinkInlet interface {
 	Bypass(records int, write func() error) error
 }
 
-// RecordsOrChunks is like [Records] for a stateless conversion, and has the same graph operators. If the sink's writer
+// RowsOrChunks is like [Records] for a stateless conversion, and has the same graph operators. If the sink's writer
 // takes chunks, those that are valid reach it without being converted.
-func RecordsOrChunks[T any](to operator.Sink[T], record Recorder[T], valid func(*table.Chunk) bool) Target {
-	fill := func(c *table.Chunk, row int, to *T) (err error) {
+func RowsOrChunks(to operator.Sink[connector.Row], record Recorder[connector.Row], valid func(*table.Chunk) bool) Target {
+	fill := func(c *table.Chunk, row int, to *connector.Row) (err error) {
 		*to, err = record(c, row)
 		return err
 	}
 	return func(b *build, rows []graph.Edge) error {
-		o := newRecorder(b, rows, -1, func() func(*table.Chunk, int, *T) error { return fill })
+		o := newRecorder(b, rows, -1, func() func(*table.Chunk, int, *connector.Row) error { return fill })
 		o.Impl = &operator.Impl{New: func() operator.Operator {
-			return &bypassRecorder[T]{recorder: recorder[T]{fill: fill, time: -1}, valid: valid}
+			return &bypassRecorder{recorder: recorder[connector.Row]{fill: fill, time: -1}, valid: valid}
 		}}
-		return addSink(b, reflect.TypeFor[T]().String(), b.Add(o, nil), to, sinkInstance(to))
+		return addSink(b, reflect.TypeFor[connector.Row]().String(), b.Add(o, nil), to, sinkInstance(to))
 	}
 }
 
 // bypassRecorder is a recorder that passes chunks to the writer of its sink, provided that the sink is chained to it
 // and that nobody taps the records. It is its own output port, in order to know that.
-type bypassRecorder[T any] struct {
-	recorder[T]
+type bypassRecorder struct {
+	recorder[connector.Row]
 	valid func(*table.Chunk) bool
 	sink  sinkInlet
 	clock *obs.OperatorClock // of the sink; it may be nil
 	taps  map[shuffle.Taker]bool
 }
 
-func (r *bypassRecorder[T]) Inlet(flow.Port) any { return r }
+func (r *bypassRecorder) Inlet(flow.Port) any { return r }
 
-func (r *bypassRecorder[T]) Outlet(p flow.Outlet) operator.Attacher {
+func (r *bypassRecorder) Outlet(p flow.Outlet) operator.Attacher {
 	if p != 0 {
 		return nil
 	}
 	return r
 }
 
-func (r *bypassRecorder[T]) Attach(receiver any) error { return r.AttachChained(receiver, nil) }
+func (r *bypassRecorder) Attach(receiver any) error { return r.AttachChained(receiver, nil) }
 
-func (r *bypassRecorder[T]) AttachChained(receiver any, clock *obs.OperatorClock) error {
+func (r *bypassRecorder) AttachChained(receiver any, clock *obs.OperatorClock) error {
 	r.sink, _ = receiver.(sinkInlet)
 	r.clock = clock
 	return r.Out.AttachChained(receiver, clock)
 }
 
-func (r *bypassRecorder[T]) Tap(to shuffle.Taker) error {
+func (r *bypassRecorder) Tap(to shuffle.Taker) error {
 	if r.taps == nil {
 		r.taps = map[shuffle.Taker]bool{}
 	}
@@ -77,13 +78,13 @@ func (r *bypassRecorder[T]) Tap(to shuffle.Taker) error {
 	return r.Out.Tap(to)
 }
 
-func (r *bypassRecorder[T]) Detach(to shuffle.Taker) {
+func (r *bypassRecorder) Detach(to shuffle.Taker) {
 	delete(r.taps, to)
 	r.Out.Detach(to)
 }
 
 // Borrows reports whether chunks can bypass the conversion.
-func (r *bypassRecorder[T]) Borrows() bool {
+func (r *bypassRecorder) Borrows() bool {
 	if r.sink == nil || len(r.taps) > 0 {
 		return false
 	}
@@ -91,7 +92,7 @@ func (r *bypassRecorder[T]) Borrows() bool {
 	return ok && w.TakesChunks()
 }
 
-func (r *bypassRecorder[T]) Receive(b *flow.Batch[table.Chunk]) (err error) {
+func (r *bypassRecorder) Receive(b *flow.Batch[table.Chunk]) (err error) {
 	if !r.Borrows() {
 		return r.recorder.Receive(b)
 	}
@@ -105,7 +106,7 @@ func (r *bypassRecorder[T]) Receive(b *flow.Batch[table.Chunk]) (err error) {
 	return err
 }
 
-func (r *bypassRecorder[T]) bypass(c *table.Chunk) error {
+func (r *bypassRecorder) bypass(c *table.Chunk) error {
 	r.Count(c)
 	r.Metrics.RecordsOut.Add(int64(c.Len()))
 	var own *obs.OperatorClock

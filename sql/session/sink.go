@@ -210,7 +210,7 @@ func fileTarget(d *connector.Definition, fileFormat string, columns []table.Colu
 // appendTarget writes to a sink of inserted rows.
 func appendTarget(to operator.Sink[connector.Row], name string, columns []table.Column) exec.Target {
 	record := func(c *table.Chunk, row int) (connector.Row, error) { return connector.RowOf(columns, c, row), nil }
-	return exec.RecordsOrChunks(to, withNotNull(name, columns, record), func(c *table.Chunk) bool {
+	return exec.RowsOrChunks(to, withNotNull(name, columns, record), func(c *table.Chunk) bool {
 		for i := range columns {
 			if !columns[i].Optional && slices.Contains(c.Columns[i].Nulls, true) {
 				return false

@@ -1,4 +1,5 @@
-// Package sortop has the two halves of a parallel sort in a job graph, for the sort operators of SQL and the SDK.
+// Package sortop has the two halves of a parallel sort in a job graph, for the SDK. SQL has its own producer, and uses
+// the merger in jobs with checkpoints.
 //
 //	input ─► Producer ─┐
 //	input ─► Producer ─┼─ blocks of sorted runs ─► Merger ─► entries in order
@@ -18,7 +19,6 @@
 package sortop
 
 import (
-	"bytes"
 	"math/rand/v2"
 	"slices"
 
@@ -61,17 +61,12 @@ const maxRun = 64 << 20
 type Producer struct {
 	// Out is the operator's output.
 	Out operator.Output[Block]
-	// Limit, if it is positive, is the number of entries that the consumer of the merger reads. The producer then retains
-	// about twice as many.
-	Limit int64
 
-	task          operator.Task
-	maxRun        int64
-	memory        *mempool.Reservation
-	buffer, spare extsort.Buffer
-	bounded       bool   // Limit entries with keys up to bound have been added
-	bound         []byte // the greatest key that can be in the result
-	batch         flow.Batch[Block]
+	task   operator.Task
+	maxRun int64
+	memory *mempool.Reservation
+	buffer extsort.Buffer
+	batch  flow.Batch[Block]
 }
 
 // Open prepares the producer.
@@ -85,9 +80,6 @@ func (p *Producer) Open(ctx *operator.Context) {
 	p.memory = mempool.Reserve(ctx.Task.Context(), ctx.Name, "")
 }
 
-// Discards reports whether an entry with this key is beyond the limit, in which case the caller need not add it.
-func (p *Producer) Discards(key []byte) bool { return p.bounded && bytes.Compare(key, p.bound) >= 0 }
-
 // Add copies an entry. It may send a run.
 func (p *Producer) Add(key, value []byte) error {
 	if growth := p.buffer.Growth(len(key) + len(value)); growth > 0 && !p.reserve(growth) {
@@ -96,9 +88,6 @@ func (p *Producer) Add(key, value []byte) error {
 		}
 	}
 	p.buffer.Add(key, value)
-	if p.Limit > 0 && int64(p.buffer.Len()) >= 2*p.Limit+1024 {
-		return p.truncate()
-	}
 	return nil
 }
 
@@ -111,45 +100,22 @@ func (p *Producer) EndBatch() error {
 }
 
 func (p *Producer) reserve(growth int64) bool {
-	size := p.buffer.Size() + p.spare.Size() + growth
+	size := p.buffer.Size() + growth
 	return size <= p.maxRun && p.memory.TryResize(size)
 }
 
-// makeRoom sends a run, and releases the buffers unless they may be reused for an entry of n bytes.
+// makeRoom sends a run, and releases the buffer unless it may be reused for an entry of n bytes.
 func (p *Producer) makeRoom(n int) error {
 	err := p.Flush()
 	if !p.reserve(p.buffer.Growth(n)) {
-		p.buffer, p.spare = extsort.Buffer{}, extsort.Buffer{}
+		p.buffer = extsort.Buffer{}
 		p.reserve(0)
 	}
 	return err
 }
 
-// truncate drops all but the first Limit entries.
-func (p *Producer) truncate() error {
-	entries := p.buffer.Sort()
-	for n := range p.Limit {
-		e, err := entries.Next()
-		if err != nil {
-			return err
-		}
-		p.spare.Add(e.Key, e.Value)
-		if n == p.Limit-1 {
-			p.bounded, p.bound = true, append(p.bound[:0], e.Key...)
-		}
-	}
-	p.buffer, p.spare = p.spare, p.buffer
-	p.spare.Reset()
-	return nil
-}
-
 // Flush sends the buffered entries as a run. The operator calls it at each barrier.
 func (p *Producer) Flush() error {
-	if p.Limit > 0 && int64(p.buffer.Len()) > p.Limit {
-		if err := p.truncate(); err != nil {
-			return err
-		}
-	}
 	if p.buffer.Len() == 0 {
 		return nil
 	}
@@ -174,6 +140,6 @@ func (p *Producer) EndInput() error {
 
 // Close releases the memory.
 func (p *Producer) Close() {
-	p.buffer, p.spare = extsort.Buffer{}, extsort.Buffer{}
+	p.buffer = extsort.Buffer{}
 	p.memory.Free()
 }

@@ -81,6 +81,7 @@ type hashedOver struct {
 
 	keys                    []*table.Vector
 	ids, valueIDs, selected []int32
+	added                   []bool // for each new value
 	partitions              table.Vector
 }
 
@@ -153,9 +154,11 @@ func (h *hashedOver) aggregateDistinct(call int, c *table.Chunk) error {
 	}
 	known := h.distinct[call].Len()
 	h.valueIDs = h.distinct[call].Find([]*table.Vector{&h.partitions, values}, h.selected, h.valueIDs)
+	h.added = append(h.added[:0], make([]bool, h.distinct[call].Len()-known)...)
 	n := 0
 	for i, id := range h.valueIDs {
-		if int(id) == known+n {
+		if int(id) >= known && !h.added[int(id)-known] {
+			h.added[int(id)-known] = true
 			h.selected[n] = h.selected[i]
 			h.valueIDs[n] = int32(h.partitions.Integers[h.selected[i]])
 			n++

@@ -103,13 +103,13 @@ func (k compiler) userCall(e *logical.Call, args operands) Program {
 
 // withOwnStrings copies some rows to to, with the bytes of their strings, since a user's function may retain them.
 func withOwnStrings(v *table.Vector, rows []int32, to *table.Vector) *table.Vector {
-	var memory vector.Arena
 	to.Nulls = v.Nulls
 	for _, i := range rows {
 		if !v.Null(int(i)) {
-			to.Texts[i] = memory.Clone(v.Texts[i])
+			to.Texts[i] = v.Texts[i]
 		}
 	}
+	vector.OwnTexts(to.Texts)
 	return to
 }
 

@@ -53,7 +53,7 @@ func Copy(v *table.Vector, rows []int32) table.Vector {
 		defer codeBuffers.Put(codes)
 		rows = lookUp(codes, v.Form.Codes, rows, nil)
 		values = d.Values
-		if values.Texts != nil && !values.Form.Stable && d.Len <= len(rows)/2 { // The rows share one copy of each entry.
+		if values.Texts != nil && !values.Form.Stable && d.Len <= len(rows)/2 && !areLong(values.Texts[:d.Len]) { // The rows share one copy of each entry.
 			values.Texts = slices.Clone(values.Texts[:d.Len])
 			values.Form.Stable = true
 			table.Own(values.Texts)
@@ -74,7 +74,7 @@ func Copy(v *table.Vector, rows []int32) table.Vector {
 				owned.Texts[i] = ""
 			}
 		}
-		table.Own(owned.Texts)
+		OwnTexts(owned.Texts)
 	}
 	return owned
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/weirflow/weir/internal/base/kernel"
+	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/eval"
 	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/table"
@@ -85,7 +86,11 @@ func (e *Encoder) appendValues(b []byte, store table.Store, in *input) []byte {
 		return appendIntegers(b, in.mapped(func(i int32) int64 { return int64(v.Numbers[i].Scale) }))
 	}
 	if in.dictionary == nil {
-		return appendStrings(append(b, 0), in)
+		lengths, total := in.lengths()
+		if total <= vector.LongTexts {
+			return appendStrings(append(b, 0), in, lengths, total)
+		}
+		in.deduplicate()
 	}
 	return e.appendDictionary(b, in)
 }
@@ -111,17 +116,12 @@ func (e *Encoder) appendDictionary(b []byte, in *input) []byte {
 	b = appendIntegers(binary.AppendUvarint(b, uint64(len(entries))), codes)
 	in.indexes = entries
 	in.nulls = nil
-	return appendStrings(b, in)
+	lengths, total := in.lengths()
+	return appendStrings(b, in, lengths, total)
 }
 
-func appendStrings(b []byte, in *input) []byte {
+func appendStrings(b []byte, in *input, lengths []int64, total int64) []byte {
 	all := in.values.Texts
-	lengths := in.integerMemory[:len(in.indexes)]
-	total := int64(0)
-	for i, index := range in.indexes {
-		lengths[i] = int64(len(all[index]) * function.Bit(!in.null(i)))
-		total += lengths[i]
-	}
 	b = slices.Grow(appendIntegers(b, lengths), int(total))
 	for i, index := range in.indexes {
 		b = append(b, all[index][:lengths[i]]...)

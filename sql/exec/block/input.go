@@ -7,6 +7,7 @@ import (
 	"github.com/weirflow/weir/internal/base/kernel"
 	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/table"
 )
 
@@ -115,4 +116,29 @@ func (in *input) units() (units []int64, scale int32) {
 		}
 	}
 	return in.fillNulls(units), scale
+}
+
+// lengths returns the lengths of the strings, which are 0 for NULL, and their sum.
+func (in *input) lengths() (lengths []int64, total int64) {
+	all := in.values.Texts
+	lengths = in.integerMemory[:len(in.indexes)]
+	for i, index := range in.indexes {
+		lengths[i] = int64(len(all[index]) * function.Bit(!in.null(i)))
+		total += lengths[i]
+	}
+	return lengths, total
+}
+
+// deduplicate gives flat strings a dictionary, in which those that share their bytes have one entry.
+func (in *input) deduplicate() {
+	all := pick(make([]string, len(in.indexes)), in.values.Texts, in.indexes)
+	for i, null := range in.nulls {
+		if null {
+			all[i] = ""
+		}
+	}
+	distinct, codes := vector.Deduplicate(all)
+	in.dictionary = vector.NewDictionary(table.Vector{Texts: distinct}, len(distinct))
+	in.values = &in.dictionary.Values
+	in.indexes = codes
 }

@@ -2,7 +2,6 @@ package aggregate
 
 import (
 	"context"
-	"slices"
 
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/internal/base/spillfile"
@@ -115,7 +114,7 @@ func (m *blockMerger) trim() error {
 // compact merges the blocks in memory, so that their size follows the number of groups and not that of the input rows.
 // Partitions are samples of the whole, so it stops as soon as they do not shrink by half.
 func (m *blockMerger) compact() error {
-	if slices.ContainsFunc(m.groups.nested, func(l *setLayout) bool { return l.list }) {
+	if m.groups.collects {
 		return nil
 	}
 	s := m.store

@@ -31,6 +31,8 @@ type hashAggregate struct {
 	log      *recordstore.InputLog
 	legacy   legacyGroups
 	restored bool
+	// compacted is the size of the log after its last compaction.
+	compacted int64
 
 	hashes    []flow.Hash
 	rows, ids []int32
@@ -115,7 +117,7 @@ func (a *hashAggregate) add(records []rowenc.Encoded) error {
 }
 
 func (a *hashAggregate) Barrier(flow.Barrier) (_ []byte, err error) {
-	if a.log != nil && a.spec.form == usesBlocks {
+	if a.log != nil {
 		err = a.compactLog()
 	}
 	a.log.Flush()
@@ -131,10 +133,17 @@ func (a *hashAggregate) compactLog() error {
 	for _, m := range mergers {
 		size += m.size()
 	}
-	if len(mergers) == 0 || a.log.Appended() <= logCompaction*size {
+	if len(mergers) == 0 || a.log.Appended() <= logCompaction*max(size, a.compacted) {
 		return nil
 	}
 	a.log.Clear()
+	defer func() { a.compacted = a.log.Appended() }()
+	if a.records != nil {
+		return a.records.export(func(r rowenc.Encoded) error {
+			a.appendToLog(r)
+			return nil
+		})
+	}
 	for _, m := range mergers {
 		err := m.export(func(keyGroup int, block string) error {
 			a.appendToLog(rowenc.Encoded{Key: a.routes[keyGroup], Row: block})
@@ -220,14 +229,18 @@ func (a *hashAggregate) marked(marks []*table.Vector, bit int, rows []int32) []i
 	a.rows = eval.Sized(a.rows, len(rows))
 	n := 0
 	for _, row := range rows {
-		mark := marks[0].Integers[row]
-		if len(marks) > 1 {
-			mark &^= marks[1].Integers[row]
-		}
 		a.rows[n] = row
-		n += int(mark >> bit & 1)
+		n += int(uncounted(marks, int(row)) >> bit & 1)
 	}
 	return a.rows[:n]
+}
+
+// uncounted returns the bits of the members whose filter a value has passed, and whose accumulator lacks it.
+func uncounted(marks []*table.Vector, row int) int64 {
+	if len(marks) > 1 {
+		return marks[0].Integers[row] &^ marks[1].Integers[row]
+	}
+	return marks[0].Integers[row]
 }
 
 func (a *hashAggregate) emitGroups(groups *groupSet) error {

@@ -60,8 +60,9 @@ func TestOneGroupBeyondMemory(t *testing.T) {
 // TestRepeatedKeysAreCompacted checks that neither the blocks nor the log grow with the number of input rows.
 func TestRepeatedKeysAreCompacted(t *testing.T) {
 	const rounds = 400
-	for _, keys := range []int64{3, 500} {
-		j := startHashJob(t, aggregateOfFacts(t, "SELECT count(*), count(DISTINCT k) FROM facts GROUP BY n"), true, tinyLimits, 1<<30)
+	for i, keys := range []int64{3, 500, 3, 500} {
+		blocks := i < 2
+		j := startHashJob(t, aggregateOfFacts(t, "SELECT count(*), count(DISTINCT k) FROM facts GROUP BY n"), blocks, tinyLimits, 1<<30)
 		var perRound int64
 		for round := range rounds {
 			j.addSequence(0, keys)
@@ -129,6 +130,7 @@ func TestCountedValues(t *testing.T) {
 		j.Check(f.Add(&p, v, 0))
 		name := string(rowenc.AppendKey([]byte{0, 0}, f.ArgType, v, 0))
 		j.Send(0, rowenc.Encoded{Row: string(p.Append([]byte{0}))}, rowenc.Encoded{Row: string(appendCounted([]byte{0}, 1, name, 1))})
+		j.reexport()
 		j.Check(j.add(facts))
 		j.finish().Expect(t, aggregateByRow(t, n, []table.Chunk{facts}), call)
 		j.close()

@@ -21,6 +21,9 @@ const countedValue = -1
 func writeRecords(spec *hashSpec, groups *groupSet, send func(rowenc.Encoded) error) (err error) {
 	candidates := make([][][]string, len(spec.Aggregates))
 	for _, v := range groups.values {
+		if v.list {
+			continue
+		}
 		if candidates[v.members[0]], err = encodeCandidates(v, groups.table.Len()); err != nil {
 			return err
 		}
@@ -51,7 +54,7 @@ func writeRecords(spec *hashSpec, groups *groupSet, send func(rowenc.Encoded) er
 	return err
 }
 
-// encodeCandidates returns the distinct values of each group, each after its mark.
+// encodeCandidates returns the distinct values that each group has yet to count, each after its mark.
 func encodeCandidates(values *groupSet, groups int) ([][]string, error) {
 	candidates := make([][]string, groups)
 	var arena rowenc.Arena
@@ -63,7 +66,11 @@ func encodeCandidates(values *groupSet, groups int) ([][]string, error) {
 		}
 		columns := values.table.FlatKeys(from, to)
 		for i, owner := range columns[0].Integers {
-			b = rowenc.AppendValue(binary.AppendUvarint(b[:0], uint64(marks[0].Integers[i])), values.keys[1], columns[1], i)
+			mark := uncounted(marks, i)
+			if mark == 0 {
+				continue
+			}
+			b = rowenc.AppendValue(binary.AppendUvarint(b[:0], uint64(mark)), values.keys[1], columns[1], i)
 			candidates[owner] = append(candidates[owner], arena.Copy(b))
 		}
 	}
@@ -89,6 +96,76 @@ func newRecordReader(spec *hashSpec, m *blockMerger) *recordReader {
 		r.values = append(r.values, rowenc.NewBuilder(slices.Concat(v.keys, v.states.InputTypes())))
 	}
 	return r
+}
+
+// export passes on records that are equivalent to those which have been read.
+func (r *recordReader) export(send func(rowenc.Encoded) error) error {
+	m := r.merger
+	if m.store == nil {
+		return r.exportSet(m.groups, send)
+	}
+	if err := m.flush(); err != nil {
+		return err
+	}
+	if err := m.trim(); err != nil {
+		return err
+	}
+	return m.export(func(_ int, block string) error {
+		defer m.groups.reset()
+		m.groups.stage(block, m.limits)
+		if err := m.groups.absorb(); err != nil {
+			return err
+		}
+		return r.exportSet(m.groups, send)
+	})
+}
+
+// exportSet passes on a record for each group, and then one for each deferred partial and each counted value.
+func (r *recordReader) exportSet(groups *groupSet, send func(rowenc.Encoded) error) error {
+	if groups.table.Len() == 0 {
+		return nil
+	}
+	if err := writeRecords(r.spec, groups, send); err != nil {
+		return err
+	}
+	keys := groups.table.FlatKeys(0, groups.table.Len())
+	for _, v := range groups.values {
+		for from, to := range inChunks(v.table.Len()) {
+			marks, _, err := v.states.Finish(from)
+			columns := v.table.FlatKeys(from, to)
+			for i := 0; i < to-from && err == nil; i++ {
+				if row := r.rowOfValue(v, columns[1], marks, i); row != nil {
+					key := rowenc.AppendKeys(nil, groups.keys, keys, int(columns[0].Integers[i]))
+					err = send(rowenc.Encoded{Key: rowenc.Lent(key), Row: rowenc.Lent(row)})
+				}
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// rowOfValue returns the row of the record for value i of a nested set, or nil if the record of its group suffices.
+func (r *recordReader) rowOfValue(set *groupSet, values *table.Vector, marks []*table.Vector, i int) []byte {
+	if !set.list && marks[1].Integers[i] == 0 {
+		return nil
+	}
+	row := rowenc.AppendText(nil, "")
+	if !set.list {
+		name := rowenc.AppendKey(binary.LittleEndian.AppendUint16(nil, uint16(set.members[0])), set.keys[1], values, i)
+		return appendCounted(row, len(r.spec.Aggregates), rowenc.Lent(name), uint64(marks[1].Integers[i]))
+	}
+	partials := values.Texts[i]
+	for j := range r.spec.Aggregates {
+		var p eval.Partial
+		if slices.Contains(r.spec.deferred, j) {
+			partials = p.Read(partials)
+		}
+		row = p.Append(row)
+	}
+	return row
 }
 
 // addBuilt adds the rows of a builder to a set. It returns their groups, and the columns that follow the keys.

@@ -271,6 +271,19 @@ func (j *hashJob) restore(parallelism int) {
 	j.open()
 }
 
+// reexport compacts the logs of records, whatever their size, and restores from them.
+func (j *hashJob) reexport() {
+	for _, a := range j.Subtasks {
+		j.Check(a.restore())
+		a.log.Clear()
+		j.Check(a.records.export(func(r rowenc.Encoded) error {
+			a.appendToLog(r)
+			return nil
+		}))
+	}
+	j.restore(2)
+}
+
 func (j *hashJob) finish() optest.Bag {
 	j.Check(j.partial.EndInput(0))
 	j.deliver(len(j.inFlight))
@@ -316,6 +329,8 @@ func TestHashAggregateAgainstModel(t *testing.T) {
 				j.restore(1 + r.IntN(3))
 			} else if action < 3 {
 				j.barrier()
+			} else if action == 3 && j.final.form == receivesRecords {
+				j.reexport()
 			}
 		}
 		when := fmt.Sprintf("seed %d, %s", seed, query)

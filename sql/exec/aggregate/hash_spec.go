@@ -60,6 +60,8 @@ type setLayout struct {
 	nested []*setLayout
 	// list indicates that equal keys are not merged.
 	list bool
+	// collects indicates that a nested list grows with every input row.
+	collects bool
 	// members are the positions of the DISTINCT aggregates that share a set of values.
 	members []int
 }
@@ -92,6 +94,7 @@ func newHashSpec(n *logical.Aggregate, form exchangeForm) (*hashSpec, error) {
 		return nil, err
 	}
 	listed := deferred.InputTypes()
+	s.groups.collects = len(listed) > 0
 	if form == receivesRecords && len(s.deferred) > 0 {
 		listed = []table.Type{table.Bytes.Of()} // their encoded partials
 	}

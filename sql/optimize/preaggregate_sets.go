@@ -91,7 +91,10 @@ func finishedAggregates(final *logical.Aggregate, calls []*logical.AggregateCall
 
 // resultParts is partialAggregates for any input, without the aggregates that return accumulators.
 func resultParts(call *logical.AggregateCall) []*logical.AggregateCall {
-	return partialAggregates(call, math.MaxInt, &Options{NoStateAggregates: true})
+	if slices.Contains(mergedByState, call.Name) {
+		return nil
+	}
+	return partialAggregates(call, math.MaxInt, &Options{})
 }
 
 // partialAggregates returns the aggregates of the first width columns from which a call can be computed for a union of groups,
@@ -116,7 +119,7 @@ func partialAggregates(call *logical.AggregateCall, width int, o *Options) []*lo
 		return nil
 	case call.Name == "sum" && kind != table.Float32, slices.Contains(mergedByResult, call.Name):
 		return []*logical.AggregateCall{&part}
-	case slices.Contains(mergedByState, call.Name) && !o.NoStateAggregates:
+	case slices.Contains(mergedByState, call.Name):
 		part.Name += accumulator.StateSuffix
 		part.DataType = table.Bytes.Of()
 		return []*logical.AggregateCall{&part}

@@ -17,10 +17,8 @@ type Options struct {
 	// Conservative skips the optional rules that version 1 lacked. The plan has today's semantics and, as far as
 	// possible, the operators of that version, so that an edited job of that version can keep their state.
 	Conservative bool
-	// NoStateAggregates avoids the aggregates that return or merge accumulators, which release 0.3.0 cannot run.
-	NoStateAggregates bool
 	// Stable skips the batch rules and their estimates, so that plans are those of release 0.3.0. It is set for all statements
-	// of streaming jobs and for views, whose state depends on their plans.
+	// of streaming jobs and for views, whose state depends on their plans, and for jobs that that release may have to restore.
 	Stable bool
 	// Without names a rule that is skipped, for tests.
 	Without string

@@ -14,7 +14,7 @@ func (q jobSQL) restorable(s host.State) jobSQL {
 	}
 	unrestricted := q.compile
 	q.compile = func(o compile.Options) (*physical.Plan, error) {
-		o.Rules.NoStateAggregates = true
+		o.Rules.Stable = true
 		p, err := unrestricted(o)
 		if err != nil {
 			return nil, err

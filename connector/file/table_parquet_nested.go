@@ -57,16 +57,17 @@ func fieldType(f parquet.Field) table.Type {
 // nestedColumn reads a list, a map or a struct.
 type nestedColumn struct {
 	*parquet.Nested
-	set   jsonrow.Setter
-	json  []byte // the current rows
-	ends  []int
-	read  int  // the number of rows in json
-	taken bool // the current rows have been read
+	appendRow func([]byte) ([]byte, error) // as JSON, or as an array
+	set       jsonrow.Setter
+	text      []byte // the current rows
+	ends      []int
+	read      int  // the number of rows in text
+	taken     bool // the current rows have been read
 }
 
 // take reads some of the next n rows, and skips the others. It always reads the first one, as a sample for limit.
 func (c *nestedColumn) take(n int, rows []uint32) (err error) {
-	c.json, c.ends = make([]byte, 0, len(c.json)), append(c.ends[:0], 0) // Chunks share the memory of the previous rows.
+	c.text, c.ends = make([]byte, 0, len(c.text)), append(c.ends[:0], 0) // Chunks share the memory of the previous rows.
 	c.read = 0
 	for i := 0; i < n && err == nil; i++ {
 		wanted := len(rows) > 0 && int(rows[0]) == i
@@ -74,12 +75,12 @@ func (c *nestedColumn) take(n int, rows []uint32) (err error) {
 			rows = rows[1:]
 		}
 		if wanted || i == 0 {
-			c.json, err = c.Append(c.json)
+			c.text, err = c.appendRow(c.text)
 			c.read++
 		} else {
 			err = c.Skip(1)
 		}
-		c.ends = append(c.ends, len(c.json))
+		c.ends = append(c.ends, len(c.text))
 	}
 	return err
 }
@@ -89,14 +90,14 @@ const nestedChunkBytes = 1 << 20
 
 // limit returns the number of rows to read next, by the size of the previous ones.
 func (c *nestedColumn) limit() int {
-	return max(min(4*max(len(c.ends), 1), nestedChunkBytes*max(c.read, 1)/max(len(c.json), 1)), 1)
+	return max(min(4*max(len(c.ends), 1), nestedChunkBytes*max(c.read, 1)/max(len(c.text), 1)), 1)
 }
 
 // fill sets a vector to some of the current rows.
 func (c *nestedColumn) fill(to *table.Vector, rows []uint32) (row int, reason string) {
 	*to = table.NewVector(table.InTexts, len(rows))
 	for i, row := range rows {
-		if value := c.json[c.ends[row]:c.ends[row+1]]; value[0] == 'n' {
+		if value := c.text[c.ends[row]:c.ends[row+1]]; value[0] == 'n' {
 			to.SetNull(i, len(rows))
 		} else if err := c.set(to, i, value); err != nil {
 			return i, err.Error()

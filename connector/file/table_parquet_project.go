@@ -80,8 +80,12 @@ func (p projection) members(f *parquet.Field, fields []table.Column, m *parquet.
 	return nil
 }
 
+func (p projection) formats(write leafWriter) func(*parquet.Schema) (parquet.LeafFormat, error) {
+	return func(s *parquet.Schema) (parquet.LeafFormat, error) { return p.format(s, write), nil }
+}
+
 // format converts the values of a leaf like those of a flat column.
-func (p projection) format(s *parquet.Schema) (parquet.LeafFormat, error) {
+func (p projection) format(s *parquet.Schema, write leafWriter) parquet.LeafFormat {
 	want, projected := p[s]
 	if !projected {
 		want = leafType(s)
@@ -98,6 +102,6 @@ func (p projection) format(s *parquet.Schema) (parquet.LeafFormat, error) {
 				return b, fmt.Errorf("%w: the field %q: %s", parquet.ErrDamaged, s.Name, reason)
 			}
 		}
-		return values.AppendJSON(b, want, i)
-	}, nil
+		return write(b, &values, &want, i)
+	}
 }

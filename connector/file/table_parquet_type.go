@@ -2,7 +2,6 @@ package file
 
 import (
 	"github.com/weirflow/weir/flow"
-	"github.com/weirflow/weir/internal/format/jsonrow"
 	"github.com/weirflow/weir/internal/format/parquet"
 	"github.com/weirflow/weir/table"
 )
@@ -40,8 +39,7 @@ func (c *parquetChunks) openColumn(v *vectorColumn) error {
 		v.wider = &want
 	}
 	if field != nil {
-		v.nested = &nestedColumn{set: jsonrow.CastTo(want)}
-		v.nested.Nested, err = c.footer.Nested(c.in, field, leaves.format)
+		v.nested, err = c.newNestedColumn(field, want, leaves)
 		return err
 	}
 	v.schema = s

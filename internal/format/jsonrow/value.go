@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/internal/base/timetext"
+	"github.com/weirflow/weir/internal/format/arraytext"
 	"github.com/weirflow/weir/table"
 )
 
@@ -170,6 +171,8 @@ func ArrayOf(t table.Type, set Setter) Setter {
 	element := table.NewVector(t.Element.Kind.Store(), 1)
 	var values [][]byte
 	var elements []table.Element
+	var text []byte
+	integers := t.Element.Kind >= table.Int16 && t.Element.Kind <= table.Int64
 	return func(v *table.Vector, row int, value []byte) error {
 		if value[0] != '[' {
 			return parse(v, t, row, value)
@@ -186,9 +189,17 @@ func ArrayOf(t table.Type, set Setter) Setter {
 			if err := set(&element, 0, value); err != nil {
 				return fmt.Errorf("element %d: %w", i+1, err)
 			}
-			elements[i].Text = element.ElementText(*t.Element, 0)
+			switch {
+			case t.Element.Kind == table.Text:
+				elements[i].Text = element.Texts[0]
+			case integers && element.Integers[0] >= 0 && digits(value) == element.Integers[0]: // JSON has no leading zeros.
+				elements[i].Text = raw(value)
+			default:
+				elements[i].Text = element.ElementText(*t.Element, 0)
+			}
 		}
-		v.Texts[row] = table.ArrayText(elements)
+		text = arraytext.Append(arraytext.Reuse(text), elements)
+		v.Texts[row] = string(text)
 		return nil
 	}
 }

@@ -107,7 +107,42 @@ func (n *Nested) Open(group int) error {
 
 // Append appends the value of the next row.
 func (n *Nested) Append(b []byte) ([]byte, error) {
-	b, err := n.root.value(b)
+	return n.endRow(n.root.value(b))
+}
+
+// IsListOfLeaves reports whether f is a list whose elements are not nested.
+func (f *Field) IsListOfLeaves() bool {
+	return !f.Repeated && f.Element() != nil && f.Element().Fields == nil
+}
+
+// AppendArray is like [Nested.Append] for a list of leaves, but uses the syntax of SQL arrays, as in {1,NULL}. A list that
+// is null is still written as null.
+func (n *Nested) AppendArray(b []byte) ([]byte, error) { return n.endRow(n.root.sqlArray(b)) }
+
+func (a *assembler) sqlArray(b []byte) (_ []byte, err error) {
+	if absent, err := a.absent(); absent || err != nil {
+		return append(b, "null"...), err
+	}
+	if empty, err := a.children[0].absent(); empty || err != nil {
+		return append(b, "{}"...), err
+	}
+	l := a.leaves[0]
+	for separator := byte('{'); len(b) <= maxPage; separator = ',' {
+		b = append(b, separator)
+		if l.definitions[l.entry] < l.highest.definition && l.definitions[l.entry] >= a.children[0].levels.definition {
+			b = append(b, "NULL"...)
+			l.entry++
+		} else if b, err = l.value(b); err != nil {
+			return b, err
+		}
+		if next, more, err := l.peek(); err != nil || !more || next.repetition == 0 {
+			return append(b, '}'), err
+		}
+	}
+	return b, errLongRow
+}
+
+func (n *Nested) endRow(b []byte, err error) ([]byte, error) {
 	n.left--
 	if n.left == 0 && err == nil {
 		err = n.root.checkEnd(n.group)

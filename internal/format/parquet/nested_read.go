@@ -159,6 +159,8 @@ func (a *assembler) absent() (bool, error) {
 	return true, nil
 }
 
+var errLongRow = fmt.Errorf("%w: a row of more than %d MB", ErrUnsupported, maxPage>>20)
+
 func (a *assembler) array(b []byte, element func([]byte) ([]byte, error)) ([]byte, error) {
 	absent, err := a.absent()
 	if absent || err != nil {
@@ -169,7 +171,7 @@ func (a *assembler) array(b []byte, element func([]byte) ([]byte, error)) ([]byt
 			return b, err
 		}
 		if len(b) > maxPage {
-			return b, fmt.Errorf("%w: a row of more than %d MB", ErrUnsupported, maxPage>>20)
+			return b, errLongRow
 		}
 		if next, more, err := a.leaves[0].peek(); err != nil || !more || next.repetition < a.levels.repetition {
 			return append(b, ']'), err
@@ -298,6 +300,10 @@ func (l *leafReader) decodeEntries(n int) error {
 }
 
 func (l *leafReader) next() (levels, error) {
+	if i := l.entry; i < len(l.definitions) {
+		l.entry++
+		return levels{l.definitions[i], l.repetitions[i]}, nil
+	}
 	next, more, err := l.peek()
 	if err != nil {
 		return next, err

@@ -87,6 +87,10 @@ func (h *Hasher) wordsOf(column int, v *table.Vector, rows []int32) []int64 {
 		}
 	case t.Kind.Store() == table.InIntegers:
 		kernel.Gather(words, v.Integers, rows)
+	case t.Kind == table.Bool:
+		for n, row := range rows {
+			words[n] = int64(function.Bit(v.Bools[row]))
+		}
 	default:
 		for n, row := range rows {
 			if !v.Null(int(row)) {
@@ -145,12 +149,16 @@ func (h *Hasher) word(t *table.Type, v *table.Vector, i int) int64 {
 // Differ sets differs[n] if row rows[n] of a is not equal to row n of b. The vectors are one column of the key, and none
 // of these rows is NULL.
 func (h *Hasher) Differ(column int, a *table.Vector, rows []int32, b *table.Vector, differs []bool) {
-	if a.Integers != nil && b.Integers != nil && a.Form.Scale == b.Form.Scale {
-		for n, row := range rows {
-			if a.Integers[row] != b.Integers[n] {
-				differs[n] = true
-			}
-		}
+	values := a
+	if d := a.Form.Dictionary; d != nil {
+		values = &d.Values
+	}
+	switch {
+	case values.Integers != nil && b.Integers != nil && values.Form.Scale == b.Form.Scale:
+		markDifferent(values.Integers, a.Form.Codes, rows, b.Integers, differs)
+		return
+	case values.Bools != nil && b.Bools != nil:
+		markDifferent(values.Bools, a.Form.Codes, rows, b.Bools, differs)
 		return
 	}
 	t := h.types[column]
@@ -166,6 +174,18 @@ func (h *Hasher) Differ(column int, a *table.Vector, rows []int32, b *table.Vect
 			differs[n] = vector.NumberAt(x, i).Compare(vector.NumberAt(y, j)) != 0
 		default:
 			differs[n] = h.orders[column](x, i, y, j) != 0
+		}
+	}
+}
+
+// markDifferent is [Hasher.Differ] for values with one representation. codes is nil unless a has the entries of a dictionary.
+func markDifferent[T int64 | bool](a []T, codes, rows []int32, b []T, differs []bool) {
+	for n, row := range rows {
+		if codes != nil {
+			row = codes[row]
+		}
+		if a[row] != b[n] {
+			differs[n] = true
 		}
 	}
 }

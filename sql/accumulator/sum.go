@@ -6,6 +6,7 @@ import (
 
 	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/function"
 	"github.com/weirflow/weir/table"
 )
 
@@ -228,7 +229,7 @@ func addWide(sum *table.Number, x table.Number) (err error) {
 	case *sum == table.Number{}:
 		*sum = x
 	default:
-		*sum, err = sum.AddRounded(x)
+		*sum, err = function.NumberOf("+", *sum, x)
 	}
 	return err
 }

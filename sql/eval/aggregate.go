@@ -159,7 +159,7 @@ func (a *AggregateFunction) Add(p *Partial, v *table.Vector, i int) (err error) 
 		case table.InIntervals:
 			err = a.addInterval(p, v.Intervals[i], 1)
 		default:
-			p.Number, err = p.Number.AddRounded(v.Numbers[i])
+			p.Number, err = function.NumberOf("+", p.Number, v.Numbers[i])
 		}
 	default:
 		if p.Rows > 1 && a.Compare(v, i, a.Best(p), 0)*a.want <= 0 {
@@ -262,7 +262,7 @@ func (a *AggregateFunction) Merge(p, other *Partial) (err error) {
 		if a.Store == table.InIntervals {
 			err = a.addInterval(p, other.interval(), 1)
 		} else if a.Store != table.InFloats {
-			p.Number, err = p.Number.AddRounded(other.Number)
+			p.Number, err = function.NumberOf("+", p.Number, other.Number)
 		}
 	case other.Rows == 0:
 	case a.Own != nil:
@@ -300,7 +300,7 @@ func (a *AggregateFunction) Finish(p *Partial, to *table.Vector, i int) (err err
 	case a.Name == "sum":
 		to.Floats[i] = p.FloatValue()
 	case a.Name == "avg" && a.DataType.Kind == table.Decimal:
-		to.Numbers[i], err = a.decimalSum(p).DivideRounded(table.NumberOf(p.Rows))
+		to.Numbers[i], err = function.NumberOf("/", a.decimalSum(p), table.NumberOf(p.Rows))
 	case a.Name == "avg":
 		to.Floats[i] = p.FloatValue() / float64(p.Rows)
 	default:

@@ -39,7 +39,24 @@ func (k compiler) call(e *logical.Call) (Program, error) {
 	case function.Meets[e.Name] != nil:
 		return newComparison(e.Name, e, args).values(), nil
 	}
-	return k.kernelCall(e, args)
+	return k.kernelCall(e, args, nil)
+}
+
+// firstArgument compiles the first argument of a call. A quotient of decimals needs fewer digits if the call rounds it.
+func (k compiler) firstArgument(e *logical.Call) (Program, error) {
+	division, ok := e.Args[0].(*logical.Call)
+	if !ok || e.UDF != nil || division.UDF != nil || division.Name != "/" || division.DataType.Kind != table.Decimal {
+		return k.compile(e.Args[0])
+	}
+	loop := function.RoundedQuotientLoop(e.Described())
+	if loop == nil {
+		return k.compile(division)
+	}
+	args, err := k.operands(division)
+	if err != nil {
+		return nil, err
+	}
+	return k.kernelCall(division, args, loop)
 }
 
 // functionCall evaluates a function of the registry: with its loop if possible, and otherwise row by row.
@@ -61,7 +78,8 @@ type functionCall struct {
 	compacted []vector.Buffer
 }
 
-func (k compiler) kernelCall(e *logical.Call, args operands) (_ Program, err error) {
+// kernelCall compiles a call of a function of the registry. loop replaces the loop of the function, unless it is nil.
+func (k compiler) kernelCall(e *logical.Call, args operands, loop function.Loop) (_ Program, err error) {
 	f := &functionCall{call: e, function: function.Lookup(e.Name), args: args, lends: k.lends, vectors: make([]*table.Vector, len(args))}
 	described := e.Described()
 	described.Strings = &f.strings
@@ -76,12 +94,15 @@ func (k compiler) kernelCall(e *logical.Call, args operands) (_ Program, err err
 	if f.function.Expands && e.DataType.Kind.Store() == table.InTexts {
 		f.kernel = withinMemory(f.kernel, &f.expanded)
 	}
-	f.loop = function.LoopOf(described)
+	f.loop = loop
+	if loop == nil {
+		f.loop = function.LoopOf(described)
+	}
 	return f.evaluate, nil
 }
 
 func (f *functionCall) evaluate(c *table.Chunk, rows []int32) (*table.Vector, error) {
-	if c.Rows == 1 && (rows == nil || len(rows) == 1) {
+	if isOneRow(c, rows) {
 		return f.evaluateOne(c)
 	}
 	if err := f.args.evaluate(c, rows); err != nil {
@@ -111,6 +132,11 @@ func (f *functionCall) evaluate(c *table.Chunk, rows []int32) (*table.Vector, er
 		}
 	}
 	return f.rowByRow(c, rows, nulls)
+}
+
+// isOneRow reports whether a chunk has one row, which is selected.
+func isOneRow(c *table.Chunk, rows []int32) bool {
+	return c.Rows == 1 && (rows == nil || len(rows) == 1)
 }
 
 // evaluateOne avoids the fixed costs of a vector for the streaming operators that evaluate one row at a time.

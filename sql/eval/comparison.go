@@ -35,7 +35,7 @@ func newComparison(op string, e *logical.Call, args operands) *comparison {
 func (p *comparison) values() Program {
 	var out vector.Buffer
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
-		if c.Rows == 1 && (rows == nil || len(rows) == 1) {
+		if isOneRow(c, rows) {
 			return p.evaluateOne(c)
 		}
 		passed, err := p.choose(c, orAll(rows, c.Rows))
@@ -69,7 +69,20 @@ func (p *comparison) evaluateOne(c *table.Chunk) (*table.Vector, error) {
 	return &oneBool[p.wants[cmp.Compare(p.compare(a, 0, b, 0), 0)+1]], nil
 }
 
-// choose is the comparison as a [Predicate].
+// filter is the comparison as a [Predicate].
+func (p *comparison) filter(c *table.Chunk, rows []int32) ([]int32, error) {
+	if c.Rows != 1 {
+		return p.choose(c, rows)
+	}
+	v, err := p.evaluateOne(c)
+	if err != nil {
+		return nil, err
+	}
+	p.to = append(p.to[:0], 0)
+	return p.to[:function.Bit(v.Bools[0])], nil
+}
+
+// choose returns the rows for which the comparison is true, and leaves the values of the arguments in p.args.
 func (p *comparison) choose(c *table.Chunk, rows []int32) ([]int32, error) {
 	if err := p.args.evaluate(c, rows); err != nil || len(rows) == 0 {
 		return rows, err

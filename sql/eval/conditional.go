@@ -17,6 +17,12 @@ func andOr(e *logical.Call, args operands) Program {
 		if err != nil {
 			return nil, err
 		}
+		if isOneRow(c, rows) && !l.Null(0) {
+			if l.Bools[0] == decides {
+				return l, nil
+			}
+			return args[1].evaluateFlat(c, rows)
+		}
 		rows = orAll(rows, c.Rows)
 		to := out.Reset(table.InBools, c.Rows)
 		open = Sized(open, len(rows))
@@ -50,6 +56,9 @@ func isNull(args operands) Program {
 	return func(c *table.Chunk, rows []int32) (*table.Vector, error) {
 		if err := args.evaluate(c, rows); err != nil {
 			return nil, err
+		}
+		if isOneRow(c, rows) {
+			return &oneBool[function.Bit(args[0].value.Null(0))], nil
 		}
 		to := out.Reset(table.InBools, c.Rows)
 		clear(to.Bools)

@@ -250,6 +250,7 @@ func TestEncodedOperators(t *testing.T) {
 		"upper(case when {s = 'a'|b and 6 / i > 1} then {s|'x'} {|else u|else 'y'} end) || s",
 		"{coalesce|nullif|greatest|least}({m, n|m, 0|i, 6 / j|s, 'a'|m, n, 1.50|v, v * 2|1, i})", "{b = (i > 0)|a < array[i]|v > v * f}",
 		"{|not} ({b|i > 0|s is null} {and|or} {6 / i > 1|s::int > 0|j < 2}) {|or i = 0|and j > 0|is null}",
+		"{round|trunc|floor|ceil}({m|100.0 * l|2} / {nullif(n, 0)|5.0|-0.3}{|, 2})",
 		"m * (1 - n) * (1 + m) - i", "ts at time zone s",
 	} {
 		checked := 0
@@ -377,6 +378,19 @@ func TestCommonExpressionsDoNotAllocate(t *testing.T) {
 		`replace(u, '/', '')|regexp_replace(u, '\d+', '', 'g')|u ~ 'a.*2'|regexp_extract(u, '//([^/]+)', 1)|case when b or m > 0 then u end}`), "s || u") {
 		p := eval.Must(eval.CompileEncoded(bound(t, text)))
 		if n := testing.AllocsPerRun(5, func() { eval.Must(p(c, nil)) }); n > 0 {
+			t.Errorf("%s allocates %v times for each chunk", text, n)
+		}
+	}
+}
+
+func TestArraysAndJSONDoNotAllocate(t *testing.T) {
+	c := encodedChunk()
+	c.Columns[logical.ColumnsOf(bound(t, "s"))[0]] = table.Vector{Texts: slices.Repeat([]string{`{"one": [1, "two"], "three": 3}`}, c.Rows)}
+	c.Columns[logical.ColumnsOf(bound(t, "a"))[0]].Texts = slices.Repeat([]string{"{300,NULL,100}"}, c.Rows)
+	for _, text := range expansions("{s::jsonb -> 'one' ->> 1|s::jsonb #>> array['one', '0']|string_to_array(u, '/')|a[3]|i = any(a)|" +
+		"cardinality(a)|array_to_string(a, '-')|array_max(a)|a @> a|array_remove(array[u, u], u)|regexp_split_to_array(u, '/+')}") {
+		p := eval.Must(eval.CompileEncoded(bound(t, text)))
+		if n := testing.AllocsPerRun(2, func() { eval.Must(p(c, nil)) }); n > 0 {
 			t.Errorf("%s allocates %v times for each chunk", text, n)
 		}
 	}

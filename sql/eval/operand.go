@@ -14,6 +14,8 @@ type operand struct {
 	program Program
 	// repeated is set for a literal, which it expands only once.
 	repeated Program
+	// column is set for a column, which needs no call of the program.
+	column *logical.Column
 	// value is the latest result, in any encoding.
 	value  *table.Vector
 	buffer *vector.Buffer // allocated on first use
@@ -30,9 +32,15 @@ func (k compiler) operands(e *logical.Call) (_ operands, err error) {
 	}
 	all := make(operands, len(args))
 	for i, arg := range args {
-		if all[i].program, err = k.compile(arg); err != nil {
+		if i == 0 {
+			all[i].program, err = k.firstArgument(e)
+		} else {
+			all[i].program, err = k.compile(arg)
+		}
+		if err != nil {
 			return nil, err
 		}
+		all[i].column, _ = arg.(*logical.Column)
 		if c, ok := arg.(*logical.Const); ok {
 			all[i].repeated = repeated(c)
 		}
@@ -54,6 +62,9 @@ func (o *operand) evaluate(c *table.Chunk, rows []int32) (err error) {
 
 // evaluateFlat returns the result as a flat vector.
 func (o *operand) evaluateFlat(c *table.Chunk, rows []int32) (*table.Vector, error) {
+	if o.column != nil && vector.IsFlat(&c.Columns[o.column.Index]) {
+		return &c.Columns[o.column.Index], nil
+	}
 	if o.repeated != nil {
 		return o.repeated(c, rows)
 	}

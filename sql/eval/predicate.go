@@ -64,7 +64,7 @@ func (k compiler) predicate(e logical.Expr, outermost bool) (Predicate, error) {
 	case !ok || c.UDF != nil:
 	case function.Meets[c.Name] != nil:
 		args, err := k.operands(c)
-		return newComparison(c.Name, c, args).choose, err
+		return newComparison(c.Name, c, args).filter, err
 	case c.Name == "or":
 		return k.connect(c, false, disjunction)
 	case c.Name == "and" && (outermost || cannotFail(c.Args[1])):
@@ -169,7 +169,7 @@ func setFlags(flags []bool, rows []int32, value bool) {
 
 // selectFlags writes the rows whose flags have a value to to, which may be rows itself.
 func selectFlags(flags []bool, want bool, rows, to []int32) []int32 {
-	if isPrefix(rows) {
+	if len(rows) > 1 && isPrefix(rows) {
 		return to[:kernel.SelectFlags(to, flags[:len(rows)], want)]
 	}
 	n := 0

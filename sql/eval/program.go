@@ -29,10 +29,11 @@ func Compile(e logical.Expr, retained bool) (Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, isColumn := e.(*logical.Column); retained && !isColumn {
+	column, isColumn := e.(*logical.Column)
+	if retained && !isColumn {
 		return copying(program, e.Type().Kind.Store()), nil
 	}
-	return (&operand{program: program}).evaluateFlat, nil
+	return (&operand{program: program, column: column}).evaluateFlat, nil
 }
 
 // copying returns a program that copies the results of p to new flat vectors.
@@ -61,20 +62,27 @@ func copying(p Program, store table.Store) Program {
 	}
 }
 
+// clone costs less than [slices.Clone] for few values.
+func clone[T any](from []T) []T {
+	to := make([]T, len(from))
+	copy(to, from)
+	return to
+}
+
 func cloneValues(store table.Store, to, from *table.Vector, n int) {
 	switch store {
 	case table.InBools:
-		to.Bools = slices.Clone(from.Bools[:n])
+		to.Bools = clone(from.Bools[:n])
 	case table.InIntegers:
-		to.Integers = slices.Clone(from.Integers[:n])
+		to.Integers = clone(from.Integers[:n])
 	case table.InFloats:
-		to.Floats = slices.Clone(from.Floats[:n])
+		to.Floats = clone(from.Floats[:n])
 	case table.InTexts:
-		to.Texts = slices.Clone(from.Texts[:n])
+		to.Texts = clone(from.Texts[:n])
 	case table.InNumbers:
-		to.Numbers = slices.Clone(from.Numbers[:n])
+		to.Numbers = clone(from.Numbers[:n])
 	case table.InIntervals:
-		to.Intervals = slices.Clone(from.Intervals[:n])
+		to.Intervals = clone(from.Intervals[:n])
 	}
 }
 

@@ -87,3 +87,5 @@ func (e *eventTimeCheck) check(c *table.Chunk, row int32, now time.Time) error {
 	}
 	return CheckFuture(flow.Time(v.Integers[row]), now, e.limit)
 }
+
+func firstN[V any](values []V, n int) []V { return values[:min(n, len(values))] }

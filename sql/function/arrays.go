@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weirflow/weir/internal/format/arraytext"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -27,8 +28,9 @@ var arrayFunctions = []Function{
 	{Name: "array_positions", Signatures: "array element → integer[]", Typing: OfArray, CalledOnNull: true,
 		Revision: elementsByValue, New: editArray},
 	{Name: "array_to_string", Aliases: "array_join", Signatures: "array text ?text → text", Typing: OfArray, CalledOnNull: true,
-		Kernel: arrayToString},
-	{Name: "string_to_array", Signatures: "text text ?text → array", Typing: OfArray, CalledOnNull: true, Kernel: stringToArray},
+		New: infallible(arrayToString)},
+	{Name: "string_to_array", Signatures: "text text ?text → array", Typing: OfArray, CalledOnNull: true,
+		New: infallible(stringToArray)},
 	{Name: "trim_array", Signatures: "array integer → array", Typing: OfArray, Kernel: trimArray},
 	{Name: "array_distinct", Signatures: "array → array", Typing: OfArray,
 		Revision: elementsByValue, New: infallible(ofElements)},
@@ -41,44 +43,53 @@ var arrayFunctions = []Function{
 	{Name: "array_sum", Signatures: "array → sum", Typing: OfArray, Result: Nullable, New: infallible(ofElements)},
 }
 
-func arrayToString(a []*table.Vector, to *table.Vector, i int) error {
-	if a[0].Null(i) || a[1].Null(i) {
-		setNull(to, i)
-		return nil
-	}
-	all, err := table.Elements(a[0].Texts[i])
-	var parts []string
-	for _, e := range all {
-		switch {
-		case !e.Null:
-			parts = append(parts, e.Text)
-		case len(a) > 2 && !a[2].Null(i):
-			parts = append(parts, a[2].Texts[i])
+func arrayToString(e *Call) Kernel {
+	var b arrayBuffer
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		if a[0].Null(i) || a[1].Null(i) {
+			setNull(to, i)
+			return nil
 		}
+		all, err := b.read(a[0].Texts[i])
+		joined := b.bytes[:0]
+		separator := ""
+		for _, x := range all {
+			if x.Null && len(a) > 2 && !a[2].Null(i) {
+				x = table.Element{Text: a[2].Texts[i]}
+			}
+			if !x.Null {
+				joined = append(append(joined, separator...), x.Text...)
+				separator = a[1].Texts[i]
+			}
+		}
+		to.Texts[i] = b.keep(e, joined)
+		return err
 	}
-	to.Texts[i] = strings.Join(parts, a[1].Texts[i])
-	return err
 }
 
-func stringToArray(a []*table.Vector, to *table.Vector, i int) error {
-	if a[0].Null(i) {
-		setNull(to, i)
+func stringToArray(e *Call) Kernel {
+	var b arrayBuffer
+	return func(a []*table.Vector, to *table.Vector, i int) error {
+		switch {
+		case a[0].Null(i):
+			setNull(to, i)
+			return nil
+		case a[1].Null(i): // Each character is an element.
+			b.elements = arraytext.Reuse(b.elements)
+			for _, character := range strings.Split(a[0].Texts[i], "") {
+				b.elements = append(b.elements, table.Element{Text: character})
+			}
+		default:
+			b.elements = Split(b.elements, a[0].Texts[i], a[1].Texts[i])
+		}
+		if len(a) > 2 && !a[2].Null(i) {
+			for j, x := range b.elements {
+				b.elements[j].Null = x.Text == a[2].Texts[i]
+			}
+		}
+		to.Texts[i] = b.write(e, b.elements)
 		return nil
 	}
-	s := a[0].Texts[i]
-	parts := strings.Split(s, "") // a NULL delimiter makes each character an element
-	if !a[1].Null(i) {
-		parts = Split(s, a[1].Texts[i])
-	}
-	all := make([]table.Element, len(parts))
-	for j, s := range parts {
-		all[j].Text = s
-		if len(a) > 2 && !a[2].Null(i) && s == a[2].Texts[i] {
-			all[j] = table.Element{Null: true}
-		}
-	}
-	to.Texts[i] = table.ArrayText(all)
-	return nil
 }
 
 func trimArray(a []*table.Vector, to *table.Vector, i int) error {
@@ -94,40 +105,44 @@ func trimArray(a []*table.Vector, to *table.Vector, i int) error {
 
 // construct is ARRAY[…].
 func construct(e *Call) (Kernel, error) {
+	var b arrayBuffer
+	elements := make([]table.Element, len(e.Args))
 	return func(all []*table.Vector, to *table.Vector, i int) error {
-		elements := make([]table.Element, len(all))
 		for j, v := range all {
 			elements[j] = elementOf(e.Args[j].Type(), v, i)
 		}
-		to.Texts[i] = table.ArrayText(elements)
+		to.Texts[i] = b.write(e, elements)
 		return nil
 	}, nil
 }
 
 // subscript is a[i] and a[from:to].
 func subscript(e *Call) Kernel {
+	var b arrayBuffer
+	parse := ParserOf(e.DataType)
 	return func(a []*table.Vector, to *table.Vector, i int) error {
-		all, err := table.Elements(a[0].Texts[i])
+		all, err := b.read(a[0].Texts[i])
 		if err != nil {
 			return err
 		}
 		at := a[1].Integers[i]
 		if e.Name == "slice" {
 			from := min(max(at, 1), int64(len(all))+1) - 1
-			to.Texts[i] = table.ArrayText(all[from:max(from, min(a[2].Integers[i], int64(len(all))))])
+			to.Texts[i] = b.write(e, all[from:max(from, min(a[2].Integers[i], int64(len(all))))])
 			return nil
 		}
 		if at < 1 || at > int64(len(all)) || all[at-1].Null {
 			setNull(to, i)
 			return nil
 		}
-		return to.SetText(e.DataType, i, all[at-1].Text)
+		return parse(to, i, all[at-1].Text)
 	}
 }
 
 func dimensions(e *Call) Kernel {
+	var b arrayBuffer
 	return func(a []*table.Vector, to *table.Vector, i int) error {
-		all, err := table.Elements(a[0].Texts[i])
+		all, err := b.read(a[0].Texts[i])
 		to.Integers[i] = int64(len(all))
 		if e.Name == "array_lower" || e.Name == "array_ndims" {
 			to.Integers[i] = 1
@@ -170,14 +185,6 @@ func sumElements(v *table.Vector, n int, from, result table.Kind, to *table.Vect
 		to.Integers[i], _ = exact.Integer() // no array has enough 32-bit elements to overflow
 	}
 	return err
-}
-
-func arrayOf(texts []string) string {
-	all := make([]table.Element, len(texts))
-	for i, s := range texts {
-		all[i].Text = s
-	}
-	return table.ArrayText(all)
 }
 
 // elementOf returns the value of row i as an array element.
@@ -230,9 +237,10 @@ func elementEquality(e *Call) func(table.Element) func(table.Element) bool {
 // editArray returns the kernel of a function that treats a NULL element like any other, and a NULL array as empty.
 func editArray(e *Call) (Kernel, error) {
 	equalTo := elementEquality(e)
+	buffers := make([]arrayBuffer, len(e.Args))
 	return func(a []*table.Vector, to *table.Vector, i int) error {
-		var arrays [][]table.Element
-		var elements []table.Element
+		arrays := make([][]table.Element, 0, 2)
+		elements := make([]table.Element, 0, 2)
 		null := true
 		for j, v := range a {
 			t := e.Args[j].Type()
@@ -243,7 +251,7 @@ func editArray(e *Call) (Kernel, error) {
 			var all []table.Element
 			if !v.Null(i) {
 				var err error
-				if all, err = table.Elements(v.Texts[i]); err != nil {
+				if all, err = buffers[j].read(v.Texts[i]); err != nil {
 					return err
 				}
 				null = false
@@ -291,7 +299,7 @@ func editArray(e *Call) (Kernel, error) {
 			setNull(to, i)
 			return nil
 		}
-		to.Texts[i] = table.ArrayText(array)
+		to.Texts[i] = buffers[0].write(e, array)
 		return nil
 	}, nil
 }
@@ -326,8 +334,10 @@ func ofElements(e *Call) Kernel {
 	t := *e.Args[0].Type().Element
 	compare, store := ComparatorOf(t), t.Kind.Store()
 	equalTo := elementEquality(e)
+	var b, second arrayBuffer
+	var places []int
 	return func(a []*table.Vector, to *table.Vector, i int) error {
-		v, all, err := rowenc.ElementVector(t, a[0].Texts[i])
+		v, all, err := b.readValues(&t, a[0].Texts[i])
 		if err != nil {
 			return err
 		}
@@ -340,11 +350,11 @@ func ofElements(e *Call) Kernel {
 			case yn:
 				return -1
 			}
-			return compare(&v, x, &v, y)
+			return compare(v, x, v, y)
 		}
-		places := make([]int, len(all))
-		for j := range places {
-			places[j] = j
+		places = arraytext.Reuse(places)
+		for j := range all {
+			places = append(places, j)
 		}
 		switch e.Name {
 		case "array_reverse":
@@ -374,15 +384,15 @@ func ofElements(e *Call) Kernel {
 			if e.Name == "array_max" {
 				best = slices.MaxFunc(places, order)
 			}
-			Copy(store, to, i, &v, best)
+			Copy(store, to, i, v, best)
 			return nil
 		case "array_sum":
-			return sumElements(&v, len(all), t.Kind, e.DataType.Kind, to, i)
+			return sumElements(v, len(all), t.Kind, e.DataType.Kind, to, i)
 		case "array_contains":
 			to.Bools[i] = slices.ContainsFunc(all, equalTo(elementOf(t, a[1], i)))
 			return nil
 		default: // contains and overlaps
-			others, err := table.Elements(a[1].Texts[i])
+			others, err := second.read(a[1].Texts[i])
 			found := 0
 			for _, x := range others {
 				if !x.Null && slices.ContainsFunc(all, equalTo(x)) {
@@ -395,7 +405,7 @@ func ofElements(e *Call) Kernel {
 			}
 			return err
 		}
-		to.Texts[i] = table.ArrayText(all)
+		to.Texts[i] = b.write(e, all)
 		return nil
 	}
 }
@@ -405,18 +415,26 @@ func quantified(e *Call) Kernel {
 	every := strings.HasPrefix(e.Name, "all ")
 	t := *e.Args[1].Type().Element
 	compare, is := ComparatorOf(t), Meets[e.Name[4:]]
+	var b arrayBuffer
+	var v *table.Vector
+	var all []table.Element
+	var err error
 	return func(a []*table.Vector, to *table.Vector, i int) error {
 		if a[1].Null(i) {
 			setNull(to, i)
 			return nil
 		}
-		v, all, err := rowenc.ElementVector(t, a[1].Texts[i])
+		if constant := e.Args[1].Value; constant == nil {
+			v, all, err = b.readValues(&t, a[1].Texts[i])
+		} else if v == nil {
+			v, all, err = b.readValues(&t, constant.Texts[0])
+		}
 		null := false
 		for j := range all {
 			switch {
 			case v.Null(j) || a[0].Null(i):
 				null = true
-			case is(compare(a[0], i, &v, j)) != every:
+			case is(compare(a[0], i, v, j)) != every:
 				to.Bools[i] = !every
 				return err
 			}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/internal/base/vector"
 	"github.com/weirflow/weir/table"
 )
@@ -12,7 +13,6 @@ import (
 // castOf returns the kernel of a call of cast. It is like castKernel, but the common casts from and to text do not allocate.
 func castOf(e *Call) Kernel {
 	from, to := e.Args[0].Type().Kind, e.DataType.Kind
-	general := castKernel(e.Args[0].Type(), e.DataType)
 	switch {
 	case isInteger(from) && to == table.Text:
 		return built(e, func(b []byte, a []*table.Vector, i int) []byte { return strconv.AppendInt(b, a[0].Integers[i], 10) })
@@ -28,26 +28,53 @@ func castOf(e *Call) Kernel {
 			b = append(b, dates.get(dayOf(at), dateText)...)
 			return appendClock(append(b, ' '), at-dayOf(at)*day)
 		})
-	case from == table.Text && isInteger(to):
-		return func(a []*table.Vector, out *table.Vector, i int) error {
-			units, scale, ok := parseUnits(a[0].Texts[i])
-			out.Integers[i] = units
-			if !ok || scale > 0 || !Fits(units, to) {
-				return general(a, out, i)
+	case from == table.Text:
+		parse := ParserOf(e.DataType)
+		return func(a []*table.Vector, out *table.Vector, i int) error { return parse(out, i, a[0].Texts[i]) }
+	}
+	return castKernel(e.Args[0].Type(), e.DataType)
+}
+
+// Parser is like [table.Vector.SetText] for one type, but faster for the usual spellings.
+type Parser func(to *table.Vector, i int, s string) error
+
+// ParserOf returns the parser of a type, for use by one goroutine.
+func ParserOf(t table.Type) Parser {
+	switch t.Kind {
+	case table.Text:
+		return func(to *table.Vector, i int, s string) error {
+			to.Texts[i] = s
+			return nil
+		}
+	case table.Int16, table.Int32, table.Int64:
+		return func(to *table.Vector, i int, s string) error {
+			units, scale, ok := parseUnits(s)
+			to.Integers[i] = units
+			if !ok || scale > 0 || !Fits(units, t.Kind) {
+				return to.SetText(t, i, s)
 			}
 			return nil
 		}
-	case from == table.Text && to == table.Decimal:
-		return func(a []*table.Vector, out *table.Vector, i int) (err error) {
-			units, scale, ok := parseUnits(a[0].Texts[i])
+	case table.Decimal:
+		return func(to *table.Vector, i int, s string) (err error) {
+			units, scale, ok := parseUnits(s)
 			if !ok {
-				return general(a, out, i)
+				return to.SetText(t, i, s)
 			}
-			out.Numbers[i], err = vector.Number(units, scale).Fit(e.DataType)
+			to.Numbers[i], err = vector.Number(units, scale).Fit(t)
 			return err
 		}
+	case table.JSON:
+		object := jsonvalue.MembersOf()
+		return func(to *table.Vector, i int, s string) error {
+			to.Texts[i] = s
+			if object.Find(bytesOf(s), nil) || jsonvalue.EachElement(bytesOf(s), func([]byte) {}) {
+				return nil
+			}
+			return to.SetText(t, i, s)
+		}
 	}
-	return general
+	return func(to *table.Vector, i int, s string) error { return to.SetText(t, i, s) }
 }
 
 // parseUnits reads a short decimal such as -12.50. It reports false for any other spelling.

@@ -199,3 +199,18 @@ func TestLike(t *testing.T) {
 		}
 	}
 }
+
+func BenchmarkMatcher(b *testing.B) {
+	const input = "https://www.example.com/catalog/2026/item?id=1234"
+	for i, pattern := range []string{`^https?://(?:www\.)?([^/]+)/.*$`, `\d+`} {
+		m := &matcher{re: regexp.MustCompile(pattern), longest: true}
+		m.re.Longest()
+		for name, find := range map[string]func(string, int) [][]int{"matcher": m.all, "regexp": m.re.FindAllStringSubmatchIndex} {
+			b.Run(fmt.Sprintf("pattern=%d/%s", i, name), func(b *testing.B) {
+				for b.Loop() {
+					find(input, -1)
+				}
+			})
+		}
+	}
+}

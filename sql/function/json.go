@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weirflow/weir/flow/jsonvalue"
 	"github.com/weirflow/weir/sql/rowenc"
 	"github.com/weirflow/weir/table"
 )
@@ -30,14 +29,7 @@ var jsonFunctions = []Function{
 		}
 		return "number"
 	})},
-	{Name: "jsonb_array_length", Signatures: "jsonb → integer", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
-		var list []json.RawMessage
-		if err := json.Unmarshal([]byte(a[0].Texts[i]), &list); err != nil || list == nil {
-			return fmt.Errorf("%.40q is not a JSON array", a[0].Texts[i])
-		}
-		to.Integers[i] = int64(len(list))
-		return nil
-	}},
+	{Name: "jsonb_array_length", Signatures: "jsonb → integer", New: infallible(jsonArrayLength)},
 	{Name: "jsonb_strip_nulls", Signatures: "jsonb → jsonb", Kernel: func(a []*table.Vector, to *table.Vector, i int) error {
 		v, err := parseJSON(a[0].Texts[i])
 		to.Texts[i] = formatJSON(stripNulls(v))
@@ -296,59 +288,4 @@ func contains(a []*table.Vector, to *table.Vector, i int) error {
 	}
 	to.Bools[i] = jsonContains(x, y)
 	return err
-}
-
-// jsonPath implements #> and #>>, which follow a path of keys.
-func jsonPath(asText bool) Kernel {
-	return func(a []*table.Vector, to *table.Vector, i int) error {
-		keys, err := table.Elements(a[1].Texts[i])
-		if err != nil {
-			return err
-		}
-		value := []byte(a[0].Texts[i])
-		for _, k := range keys {
-			var found []byte
-			if trimmed := bytes.TrimSpace(value); len(trimmed) > 0 && trimmed[0] == '[' {
-				var list []json.RawMessage
-				at := int64(0)
-				v := table.Vector{Integers: []int64{0}}
-				if v.SetText(table.Int64.Of(), 0, k.Text) == nil && json.Unmarshal(value, &list) == nil {
-					if at = v.Integers[0]; at < 0 {
-						at += int64(len(list))
-					}
-					if at >= 0 && at < int64(len(list)) {
-						found = list[at]
-					}
-				}
-			} else {
-				jsonvalue.EachMember(value, func(name string, v []byte) {
-					if name == k.Text {
-						found = v
-					}
-				})
-			}
-			if found == nil {
-				setNull(to, i)
-				return nil
-			}
-			value = found
-		}
-		SetJSON(to, i, value, asText)
-		return nil
-	}
-}
-
-// SetJSON sets row i to a JSON value, or with asText to the value as text.
-func SetJSON(to *table.Vector, i int, value []byte, asText bool) {
-	if asText {
-		if string(value) == "null" {
-			to.SetNull(i, len(to.Texts))
-			return
-		}
-		if s, ok := jsonvalue.TextOf(value); ok {
-			to.Texts[i] = s
-			return
-		}
-	}
-	to.Texts[i] = string(value)
 }

@@ -249,7 +249,7 @@ func mapFloats(name string, from, to []float64) {
 	}
 }
 
-func signLoop(absolute bool, kind table.Kind) Loop {
+func signLoop(isAbs bool, kind table.Kind) Loop {
 	return func(a []*table.Vector, n int, out *vector.Buffer) *table.Vector {
 		if kind == table.Decimal && !a[0].Form.Narrow {
 			return nil
@@ -258,7 +258,7 @@ func signLoop(absolute bool, kind table.Kind) Loop {
 		to := out.Reset(table.InIntegers, n)
 		to.Form = a[0].Form
 		ok := kernel.MultiplyAdd(to.Integers, from, -1, 0)
-		if absolute {
+		if isAbs {
 			for i, x := range from {
 				to.Integers[i] = max(x, -x)
 			}

@@ -61,13 +61,13 @@ type decimalArithmetic struct {
 }
 
 func (d *decimalArithmetic) loop(args []*table.Vector, n int, out *vector.Buffer) *table.Vector {
-	if d.op == '/' { // Each quotient has its own scale.
-		return nil
-	}
 	left, right := narrowed(args[0], n, &d.converted[0]), narrowed(args[1], n, &d.converted[1])
 	switch narrow := AreNarrow(left, right); {
-	case d.op == '%' && !narrow:
+	case (d.op == '%' || d.op == '/') && !narrow:
 		return nil
+	case d.op == '/':
+		to := out.Reset(table.InNumbers, n)
+		return provided(quotients(left, right, to.Numbers), to)
 	case !narrow:
 		to := out.Reset(table.InNumbers, n)
 		return provided(NumberLoop(d.op, d.numbers(args, 0, n), d.numbers(args, 1, n), to.Numbers), to)
@@ -136,19 +136,13 @@ func NumberLoop(op byte, left, right, to []table.Number) bool {
 
 // roundingLoop returns the loop of round, trunc, floor or ceil of decimals, if the scale is a constant.
 func roundingLoop(e *Call) Loop {
-	scale := int64(0)
-	if len(e.Args) > 1 {
-		if e.Args[1].Value == nil || e.Args[1].Null() {
-			return nil
-		}
-		scale = e.Args[1].Value.Integers[0]
-	}
-	if scale < 0 || scale > int64(maxNarrowDigits) {
+	name, scale, ok := roundingOf(e)
+	if !ok {
 		return nil
 	}
 	return func(a []*table.Vector, n int, out *vector.Buffer) *table.Vector {
-		to := narrowResult(out, n, int32(scale))
-		return provided(roundDecimals(e.Name, a[0], int32(scale), to.Integers), to)
+		to := narrowResult(out, n, scale)
+		return provided(roundDecimals(name, a[0], scale, to.Integers), to)
 	}
 }
 
@@ -172,16 +166,20 @@ func rescale(name string, from []int64, digits int32, to []int64) bool {
 	case digits >= 0:
 		return kernel.MultiplyAdd(to, from, tens[digits], 0)
 	}
-	d := newDivisor(tens[-digits])
+	newDivisor(tens[-digits]).roundAll(name, from, to)
+	return true
+}
+
+// roundAll computes the quotients, rounded as by a function.
+func (d divisor) roundAll(name string, from, to []int64) {
 	bias := [2]uint64{roundingBias(name, d.by, false), roundingBias(name, d.by, true)}
 	for i, x := range from {
 		sign := x >> 63
 		to[i] = (int64(d.quotient(uint64((x^sign)-sign)+bias[sign&1])) ^ sign) - sign
 	}
-	return true
 }
 
-// roundingBias returns what a rounding function adds to a magnitude before it is divided by a power of ten.
+// roundingBias returns what a rounding function adds to a magnitude before it is divided.
 func roundingBias(name string, by uint64, negative bool) uint64 {
 	switch {
 	case name == "round":

@@ -72,14 +72,23 @@ func exactly(op byte, a, b table.Number) (_ table.Number, ok bool) {
 		}
 		x, ok = x.times(y.low)
 		return x.number(negative, a.Scale+b.Scale), ok
-	case op == '/' && x.high|y.high == 0 && x.low|y.low <= math.MaxInt64 && y.low != 0:
-		leftWeight, leftDigit := leadingDigit(x.low, a.Scale)
-		rightWeight, rightDigit := leadingDigit(y.low, b.Scale)
-		scale := max(16-4*(leftWeight-rightWeight-int32(Bit(leftDigit <= rightDigit))), a.Scale, b.Scale, 0)
-		x, ok = x.shifted(scale + b.Scale - a.Scale)
-		return x.over(y.low, y.low/2).number(negative, scale), ok && scale <= table.MaxDigits && b.Scale >= 0
+	case op == '/' && x.high|y.high == 0:
+		q, scale, ok := quotient(x.low, a.Scale, y.low, b.Scale)
+		return q.number(negative, scale), ok
 	}
 	return a, false
+}
+
+// quotient divides two magnitudes at the scale that PostgreSQL chooses. It reports what [exactly] does.
+func quotient(x uint64, leftScale int32, y uint64, rightScale int32) (q magnitude, scale int32, ok bool) {
+	if x|y > math.MaxInt64 || y == 0 {
+		return q, 0, false
+	}
+	leftWeight, leftDigit := leadingDigit(x, leftScale)
+	rightWeight, rightDigit := leadingDigit(y, rightScale)
+	scale = max(16-4*(leftWeight-rightWeight-int32(Bit(leftDigit <= rightDigit))), leftScale, rightScale, 0)
+	q, ok = magnitude{low: x}.shifted(scale + rightScale - leftScale)
+	return q.over(y, y/2), scale, ok && scale <= table.MaxDigits && rightScale >= 0
 }
 
 func exactSum(a, b table.Number) (table.Number, bool) {

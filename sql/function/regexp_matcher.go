@@ -10,7 +10,7 @@ import (
 // Package regexp interprets an instruction for each character, and allocates for each match. Most patterns in queries
 // repeat only single characters, so the matcher scans each repetition in one loop, and backtracks. Because that can take
 // exponential time, it has a budget in proportion to the input. Package regexp takes over when the budget is spent, for
-// invalid UTF-8, and for all other patterns.
+// invalid UTF-8, and for all other patterns. In BenchmarkMatcher, it takes 5 to 12 times as long as the matcher.
 type matcher struct {
 	re      *regexp.Regexp
 	longest bool // as set on re

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weirflow/weir/internal/base/lazyregexp"
 	"github.com/weirflow/weir/internal/base/vector"
+	"github.com/weirflow/weir/internal/format/arraytext"
 	"github.com/weirflow/weir/sql/parse"
 	"github.com/weirflow/weir/table"
 )
@@ -166,17 +167,19 @@ func regexpKernel(e *Call) (Kernel, error) {
 				return err
 			}
 			if m := p.matcher.first(a[0].Texts[i]); m != nil {
-				to.Texts[i] = GroupsOf(re, a[0].Texts[i], m)
+				to.Texts[i] = groupsOf(re, a[0].Texts[i], m)
 			} else {
 				to.SetNull(i, len(to.Texts))
 			}
 			return nil
 		}, nil
 	case "regexp_split_to_array":
+		var b arrayBuffer
 		return func(a []*table.Vector, to *table.Vector, i int) error {
-			re, err := p.Compile(a[1].Texts[i], "")
+			_, err := p.Compile(a[1].Texts[i], "")
 			if err == nil {
-				to.Texts[i] = arrayOf(SplitBy(re, a[0].Texts[i]))
+				b.elements = p.Split(b.elements, a[0].Texts[i])
+				to.Texts[i] = b.write(e, b.elements)
 			}
 			return err
 		}, nil
@@ -243,29 +246,28 @@ func expand(b *bytes.Buffer, by, s string, m []int) {
 	}
 }
 
-// SplitBy splits s at the matches of re. An empty match splits between characters.
-func SplitBy(re *regexp.Regexp, s string) []string {
-	var parts []string
+// Split splits s at the matches of the last pattern. An empty match splits between characters. It overwrites memory.
+func (p *Patterns) Split(memory []table.Element, s string) []table.Element {
+	parts := arraytext.Reuse(memory)
 	from := 0
-	for _, m := range re.FindAllStringIndex(s, -1) {
+	for _, m := range p.matcher.all(s, -1) {
 		if m[1] == 0 || m[0] == len(s) && m[0] == m[1] {
 			continue
 		}
-		parts = append(parts, s[from:m[0]])
+		parts = append(parts, table.Element{Text: s[from:m[0]]})
 		from = m[1]
 	}
-	return append(parts, s[from:])
+	return append(parts, table.Element{Text: s[from:]})
 }
 
-// Split splits s at each occurrence of a delimiter.
-func Split(s, by string) []string {
-	switch {
-	case s == "":
-		return nil
-	case by == "":
-		return []string{s}
+// Matches returns an array of groups for each of the first matches of the last pattern, or for all if most is -1. It
+// overwrites memory.
+func (p *Patterns) Matches(memory []table.Element, s string, most int) []table.Element {
+	all := arraytext.Reuse(memory)
+	for _, m := range p.matcher.all(s, most) {
+		all = append(all, table.Element{Text: groupsOf(p.re, s, m)})
 	}
-	return strings.Split(s, by)
+	return all
 }
 
 // similar implements SIMILAR TO, by translating its pattern into a regular expression.
@@ -319,7 +321,7 @@ func similar(e *Call) (Kernel, error) {
 	}, nil
 }
 
-func GroupsOf(re *regexp.Regexp, s string, m []int) string {
+func groupsOf(re *regexp.Regexp, s string, m []int) string {
 	from := 1
 	if re.NumSubexp() == 0 {
 		from = 0

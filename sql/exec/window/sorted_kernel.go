@@ -188,7 +188,7 @@ func addDecimal(sum *eval.Partial, x table.Number) (err error) {
 	case x.Scale == sum.Number.Scale && max(x.High, ^x.High, sum.Number.High, ^sum.Number.High) < 1<<60: // It has at most 38 digits.
 		addExactly(&sum.Number, x)
 	default:
-		sum.Number, err = sum.Number.AddRounded(x)
+		sum.Number, err = function.NumberOf("+", sum.Number, x)
 	}
 	return err
 }

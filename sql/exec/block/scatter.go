@@ -14,14 +14,18 @@ const (
 	scatterBytes = 1 << 20
 	// scatterBytesPerRow is the size of a row's lane and of its position in the order of lanes.
 	scatterBytesPerRow = 8
+	// maxCollectedValues is the number of 32-bit values with which one chunk alone fills scatterBytes.
+	maxCollectedValues = scatterBytes / 4
 )
 
 // Scatter divides rows among lanes, and emits the rows of each lane as frames, in their order. With many lanes, it first
-// collects several chunks, because frames of a few rows would cost as much as encoding each row.
+// collects several chunks, because frames of a few rows would cost as much as encoding each row. It does not copy a
+// chunk that has too many values to be collected with others.
 type Scatter struct {
 	emit      func(lane int, frame string) error
 	encoder   *Encoder
 	collected *Block
+	width     int     // the number of stored columns
 	lanes     []int32 // of the collected rows
 	ends      []int32 // of each lane in order
 	order     []int32
@@ -31,12 +35,21 @@ type Scatter struct {
 
 // NewScatter returns a scatter for some lanes. emit may retain the frames.
 func NewScatter(types []table.Type, lanes int, emit func(lane int, frame string) error) *Scatter {
-	return &Scatter{emit: emit, encoder: NewEncoder(types), collected: New(types), ends: make([]int32, lanes)}
+	s := &Scatter{emit: emit, encoder: NewEncoder(types), collected: New(types), ends: make([]int32, lanes)}
+	for _, t := range types {
+		if t.Kind != 0 {
+			s.width++
+		}
+	}
+	return s
 }
 
 // Add sends rows[i] to lanes[i].
 func (s *Scatter) Add(columns []table.Vector, rows, lanes []int32) error {
-	if len(s.ends) <= maxDirectLanes {
+	if len(s.ends) <= maxDirectLanes || len(rows)*s.width >= maxCollectedValues {
+		if err := s.Flush(); err != nil {
+			return err
+		}
 		s.sort(lanes)
 		pick(s.order, rows, s.order)
 		return s.emitLanes(func(rows []int32) []byte { return s.encoder.Append(s.frame[:0], columns, rows) })
@@ -51,6 +64,9 @@ func (s *Scatter) Add(columns []table.Vector, rows, lanes []int32) error {
 
 // Flush emits the collected rows.
 func (s *Scatter) Flush() error {
+	if len(s.lanes) == 0 {
+		return nil
+	}
 	defer s.collected.Reset()
 	s.sort(s.lanes)
 	s.lanes = s.lanes[:0]

@@ -400,7 +400,7 @@ func (k jobStorage) Collect(ctx context.Context) error {
 }
 
 // release is the engine's version, as the program was built with it.
-func release() string {
+var release = sync.OnceValue(func() string {
 	const module = "github.com/weirflow/weir"
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -412,4 +412,4 @@ func release() string {
 		}
 	}
 	return "unknown"
-}
+})

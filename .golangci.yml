@@ -39,7 +39,7 @@ linters:
         - -QF1008 # naming the embedded field tells the reader where a method comes from
     misspell:
       locale: UK
-      ignore-rules: [serialize, serialized, serializes, serialization, serializer, analyze, canceled, signaled, color, behavior, artifact, artifacts, catalog, catalogs, license, utilization, finalization, finalize, finalizing, materialize, materialized, optimize, optimized, recognize, reorganize, summarize, synchronize, synchronized]
+      ignore-rules: [serialize, serialized, serializes, serialization, serializer, analyze, canceled, signaled, color, behavior, artifact, artifacts, catalog, catalogs, license, utilization, finalization, finalize, finalizing, materialization, materialize, materialized, optimize, optimized, recognize, reorganize, summarize, synchronize, synchronized]
     errorlint:
       # io.EOF is returned unwrapped by the readers' contract; the linter knows them.
       asserts: true

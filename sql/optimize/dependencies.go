@@ -151,7 +151,8 @@ func (d *dependencies) join(n *logical.Join) attributes {
 	left := d.of(n.Left)
 	if n.Kind == logical.Semi || n.Kind == logical.Anti {
 		return left
-	} else if n.Kind == logical.Left { // Padding breaks the dependencies of the right input.
+	}
+	if n.Kind == logical.Left { // Padding breaks the dependencies of the right input.
 		out := d.rows(len(n.Columns()), left.columns)
 		if isUnique(n.Right, n.RightKeys) {
 			d.add([]attribute{left.row}, out.row)

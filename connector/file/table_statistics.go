@@ -122,7 +122,11 @@ func footerStatistics(footers []*parquet.Footer, of table.Column) (all table.Col
 			return table.ColumnStatistics{}
 		}
 		for g := range f.Groups {
-			switch s := v.statistics(f, g); {
+			s := v.statistics(f, g)
+			if f.OmitsGreatest(v.index) { // The stated maximum is the better estimate.
+				s = v.summary(new(f.StatedBounds(g, v.index)))
+			}
+			switch {
 			case s.NullsKnown && s.Nulls == f.Groups[g].Rows: // It has no bounds, and needs none.
 				nulls += s.Nulls
 			case first:

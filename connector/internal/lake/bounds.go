@@ -23,7 +23,7 @@ func Bounds(f *parquet.Footer, column int) (nulls int64, all parquet.Slices) {
 	if unknown && nulls == 0 { // Package parquet distrusts a count of 0, but any other count shows that the writer counts.
 		nulls = -1
 	}
-	if all.Len() != 2*len(f.Groups) {
+	if all.Len() != 2*len(f.Groups) || f.OmitsGreatest(column) {
 		return nulls, parquet.Slices{}
 	}
 	ends := func(v parquet.Slices) parquet.Slices {

@@ -19,6 +19,26 @@ type Bounds struct {
 
 // Bounds are those of a column in a row group.
 func (f *Footer) Bounds(group, column int) Bounds {
+	b := f.StatedBounds(group, column)
+	if len(b.Int64s) == 2 && f.OmitsGreatest(column) {
+		b.Int64s[1] = math.MaxInt64
+		if f.Columns[column].Meaning == Unsigned {
+			b.Int64s[1] = -1
+		}
+	}
+	return b
+}
+
+// OmitsGreatest reports whether a column may have the greatest 64-bit integer although its statistics state a lower
+// maximum, as in the files of Weir up to 0.3.0. Those have no statistics of pages.
+func (f *Footer) OmitsGreatest(column int) bool {
+	s := &f.Columns[column]
+	outOfRange := s.Meaning == Decimal || s.Meaning == TimeOfDay || s.Meaning == Timestamp && s.Unit != Nanos
+	return s.Physical == Int64 && !outOfRange && strings.HasPrefix(f.writer, "weir version ") && !strings.HasSuffix(f.writer, completeBounds+")")
+}
+
+// StatedBounds is [Footer.Bounds] without the correction for [Footer.OmitsGreatest], for estimates.
+func (f *Footer) StatedBounds(group, column int) Bounds {
 	s := &f.Columns[column]
 	if !s.Flat {
 		return Bounds{Nulls: -1}

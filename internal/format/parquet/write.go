@@ -42,8 +42,12 @@ type writtenChunk struct {
 // CreatedBy names a version of Weir in the form that parquet.thrift wants of FileMetaData.created_by. By it readers know
 // whose mistakes to expect. What the go command puts in brackets, such as "(devel)", is no version.
 func CreatedBy(version, build string) string {
-	return fmt.Sprintf("weir version %s (build %s)", cmp.Or(strings.Trim(version, "()"), "unknown"), cmp.Or(build, "unknown"))
+	return fmt.Sprintf("weir version %s (build %s%s)", cmp.Or(strings.Trim(version, "()"), "unknown"), cmp.Or(build, "unknown"), completeBounds)
 }
+
+// completeBounds ends the build in the name of a writer whose statistics include the greatest 64-bit integer. The version
+// cannot tell, since it is often unknown.
+const completeBounds = "+stats2"
 
 // NewWriter begins a file of flat columns. by names the program: see [CreatedBy].
 func NewWriter(w io.Writer, columns []Schema, codec Codec, by string) (*Writer, error) {

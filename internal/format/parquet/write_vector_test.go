@@ -47,3 +47,31 @@ func TestBoundsIncludeExtremeIntegers(t *testing.T) {
 		t.Errorf("the bounds are %v", got)
 	}
 }
+
+func TestOnlyMaximaOfEarlierReleasesAreWidened(t *testing.T) {
+	columns := []Schema{{Name: "n", Physical: Int64}, {Name: "u", Physical: Int64, Meaning: Unsigned, Bits: 64},
+		{Name: "d", Physical: Int64, Meaning: Decimal, Digits: 18}}
+	for by, want := range map[string][]int64{
+		"weir version v0.3.0 (build unknown)": {math.MaxInt64, -1, 7},
+		CreatedBy("", ""):                     {7, 7, 7},
+		"DuckDB":                              {7, 7, 7},
+	} {
+		var file bytes.Buffer
+		w, err := NewWriter(&file, columns, Snappy, by)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(w.Columns[0].Int64(7), w.Columns[1].Int64(7), w.Columns[2].Int64(7), w.Close()); err != nil {
+			t.Fatal(err)
+		}
+		footer, err := ReadFooter(bytes.NewReader(file.Bytes()), int64(file.Len()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, greatest := range want {
+			if got := footer.Bounds(0, i).Int64s; !slices.Equal(got, []int64{7, greatest}) {
+				t.Errorf("%s: the bounds of column %d are %v, want 7 and %d", by, i, got, greatest)
+			}
+		}
+	}
+}

@@ -91,6 +91,7 @@ var rules = []rule{
 	// These rules change only plans with bounded input.
 	{"empty_branches", infallible(removeEmptyBranches), 0},
 	{"null_safe_keys", infallible(addNullSafeKeys), 0},
+	{"function_joins", forEach(joinFunction), batch},
 	{"partition_predicates", infallible(pushPartitionPredicates), batch},
 	{"anti_joins", forEach(findAntiJoin), batch},
 	{"unused_joins", infallible(removeUnusedJoins), batch},

@@ -31,6 +31,10 @@ var ruleQueries = map[string][]string{
 	"anti_joins": {
 		"SELECT a.id, b.s FROM a {LEFT|LEFT|FULL} JOIN b ON a.x = {b.x|b.x + 1|coalesce(b.x, 0)} {|AND a.y < b.y} WHERE b.{x|x|y} IS NULL {|AND coalesce(b.k, a.k) = 0}",
 	},
+	"function_joins": {
+		"SELECT a.id, g FROM a JOIN generate_series({-3|0::bigint|a.k}, 40) g ON {g = a.x|a.id = g + 1|g <> 0 AND 20 / g = a.x|g = a.n|g = a.f} {|AND g > a.y|AND g = a.k}",
+		"SELECT a.id, u.* FROM a, unnest(ARRAY[1, 1, NULL, 2]) WITH ORDINALITY u(v, i) WHERE {v|i} = a.{x|k} {|AND a.y > 0}",
+	},
 	"partition_predicates": {
 		"SELECT * FROM (SELECT k, x, s, sum(y) OVER (PARTITION BY k, s), rank() OVER (PARTITION BY {k|s|k, x} ORDER BY id) FROM a) t WHERE {k = 0|s IS NULL|k = 1 AND x > 0}",
 		"SELECT a.id, t.id FROM a, LATERAL (SELECT id FROM big WHERE k = a.x ORDER BY id DESC LIMIT 2) t WHERE a.id < {5|20}",

@@ -218,6 +218,9 @@ func (c *parquetChunks) read(into *operator.Records[table.Chunk], _ int) (bool, 
 	return c.row >= c.total && !c.onLoan, nil
 }
 
+// valuesPerChunk bounds the vectors of a scan of hundreds of columns, and those of the operators after it.
+const valuesPerChunk = 64 * rowsPerChunk
+
 // nextBatch determines the current rows, and selects those that are not deleted. There are none if it has skipped a row
 // group or a page.
 func (c *parquetChunks) nextBatch() error {
@@ -233,7 +236,7 @@ func (c *parquetChunks) nextBatch() error {
 	if rows, err := c.skipsPage(); err != nil || rows > 0 {
 		return cmp.Or(err, c.skip(rows))
 	}
-	n := int(min(c.left, rowsPerChunk))
+	n := int(min(c.left, rowsPerChunk, int64(valuesPerChunk/max(len(c.of), 1)+1)))
 	for col := range c.opened {
 		left, err := col.Left()
 		if err != nil {

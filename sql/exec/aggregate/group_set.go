@@ -99,6 +99,9 @@ func (g *groupSet) find(keys []*table.Vector, rows []int32, bypass bool) []int32
 	return g.ids
 }
 
+// maxStagedValues bounds the staged rows if they are wide. A value that takes one byte in a block takes 8 to 24 there.
+const maxStagedValues = 1 << 15
+
 // stage reads a block, and reports whether it is time to call absorb.
 func (g *groupSet) stage(block string, limits *hashLimits) bool {
 	g.stagedBytes += len(block)
@@ -115,7 +118,7 @@ func (g *groupSet) stage(block string, limits *hashLimits) bool {
 			owners[i] += first
 		}
 	}
-	return rows >= limits.stagedRows || int64(g.stagedBytes) >= limits.batchBytes
+	return rows >= limits.stagedRows || g.stagedRows*len(g.staged.All) >= maxStagedValues || int64(g.stagedBytes) >= limits.batchBytes
 }
 
 func (g *groupSet) stageSection(sections string) (rest string) {

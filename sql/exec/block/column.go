@@ -160,7 +160,10 @@ func (c *Column) appendNumbers(units []int64, scale int32) {
 }
 
 // Buffer is the reusable memory of a gathered vector. The zero value is ready for use.
-type Buffer struct{ encoded, flat vector.Buffer }
+type Buffer struct {
+	encoded vector.Buffer
+	flat    *vector.Buffer // Few callers need it.
+}
 
 // Gather returns a vector of some rows, which may be encoded. It is valid until the buffer is used again.
 func (c *Column) Gather(to *Buffer, rows []int32) table.Vector {
@@ -193,5 +196,8 @@ func (c *Column) Gather(to *Buffer, rows []int32) table.Vector {
 // GatherFlat is like [Column.Gather], but the vector is flat.
 func (c *Column) GatherFlat(to *Buffer, rows []int32) table.Vector {
 	v := c.Gather(to, rows)
+	if to.flat == nil {
+		to.flat = new(vector.Buffer)
+	}
 	return *to.flat.Flat(&v, nil, len(rows))
 }

@@ -65,10 +65,11 @@ func (s *frameSender) Open(ctx *operator.Context) error {
 	} else if s.receivers > 0 {
 		lanes = s.receivers
 	}
+	s.laneOf = make([]int32, ctx.MaxParallelism)
 	s.laneKeys = make([]string, lanes)
 	for group, key := range recordstore.KeyGroupKeys(ctx.MaxParallelism) {
 		lane := flow.SubtaskOf(flow.KeyGroup(group), ctx.MaxParallelism, lanes)
-		s.laneOf = append(s.laneOf, int32(lane))
+		s.laneOf[group] = int32(lane)
 		s.laneKeys[lane] = key
 	}
 	s.hasher = hashkey.NewHasher(s.keyer.KeyTypes())

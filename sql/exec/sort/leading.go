@@ -21,10 +21,13 @@ type leadingRows struct {
 	picked, decoded vector.Buffer
 }
 
-func newLeadingRows(types []table.Type, keys []Key) *leadingRows {
-	n := len(types)
-	return &leadingRows{types: types, keys: keys, columns: make([]table.Vector, n), sorted: make([]table.Vector, n),
-		joined: make([]vector.Buffer, n), buffers: make([]vector.Buffer, n)}
+// allocate creates the buffers, which a single run does not need.
+func (l *leadingRows) allocate() {
+	n := len(l.types)
+	l.columns = make([]table.Vector, n)
+	l.sorted = make([]table.Vector, n)
+	l.joined = make([]vector.Buffer, n)
+	l.buffers = make([]vector.Buffer, n)
 }
 
 // take removes the rows up to the earliest end of a current frame from some runs. Earlier runs win ties.
@@ -52,6 +55,9 @@ func (l *leadingRows) take(heads []*head, compare rowComparator) {
 func (l *leadingRows) emit(emit Emit) error {
 	if only := &l.parts[0]; len(l.parts) == 1 {
 		return emit.Rows(only.Columns, only.Rows, only.Chosen)
+	}
+	if l.columns == nil {
+		l.allocate()
 	}
 	n := 0
 	for i := range l.parts {

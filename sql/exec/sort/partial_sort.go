@@ -70,7 +70,7 @@ type partialSort struct {
 }
 
 func newPartialSort(spec *sortSpec, threshold *Threshold) *partialSort {
-	o := &partialSort{spec: spec, buffer: newBuffer(spec.types, spec.keys), compare: compareBy(spec.keys), spare: block.New(spec.types)}
+	o := &partialSort{spec: spec, buffer: newBuffer(spec.types, spec.keys), compare: compareBy(spec.keys)}
 	if threshold != nil {
 		o.threshold = threshold.newFilter()
 	}
@@ -164,6 +164,9 @@ func (o *partialSort) candidates(c *table.Chunk) []int32 {
 
 // truncate drops the rows beyond the limit.
 func (o *partialSort) truncate() {
+	if o.spare == nil {
+		o.spare = block.New(o.spec.types)
+	}
 	_ = o.buffer.drain(o.spec.limit, func(c *table.Chunk) error { // The callback returns no error.
 		rows := eval.Selection(c)
 		o.spare.Append(c.Columns, rows)

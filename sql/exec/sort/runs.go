@@ -74,9 +74,11 @@ func (r *runs) merge(emit Emit) error {
 	if len(r.all) == 0 {
 		return nil
 	}
-	const copies = 4 // A frame is read, decoded, joined and sorted.
+	const copies = 4             // A frame is read, decoded, joined and sorted.
+	const decoderBytes = 1 << 10 // for each column
+	runBytes := int64(copies*r.largest + decoderBytes*len(r.types))
 	fanIn := min(len(r.all), maxFanIn)
-	for !r.memory.TryResize(copies*int64(fanIn)*int64(r.largest)) && fanIn > minFanIn {
+	for !r.memory.TryResize(int64(fanIn)*runBytes) && fanIn > minFanIn {
 		fanIn = max(fanIn*3/4, minFanIn)
 	}
 	for len(r.all) > fanIn {
@@ -137,7 +139,7 @@ func (r *runs) mergeSome(frames *Spool, some [][]int, emit Emit) error {
 		heads[i] = &head{frames: run, decoder: block.NewDecoder(r.types)}
 	}
 	compare := compareBy(r.keys)
-	leading := newLeadingRows(r.types, r.keys)
+	leading := &leadingRows{types: r.types, keys: r.keys}
 	for {
 		for _, h := range heads {
 			if err := h.fill(frames); err != nil {

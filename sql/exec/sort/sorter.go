@@ -7,6 +7,7 @@ import (
 	"github.com/weirflow/weir/internal/base/mempool"
 	"github.com/weirflow/weir/operator"
 	"github.com/weirflow/weir/sql/eval"
+	"github.com/weirflow/weir/sql/exec/base"
 	"github.com/weirflow/weir/sql/exec/block"
 	"github.com/weirflow/weir/table"
 )
@@ -18,19 +19,22 @@ type buffer struct {
 	order    ordering
 	rowBytes int64 // of order
 	key      table.Vector
-	keyOf    []block.Buffer // by column
+	keyOf    []*block.Buffer // by column, once it has been used as a key
 	gathered block.Buffers
 }
 
 func newBuffer(types []table.Type, keys []Key) *buffer {
-	return &buffer{keys: keys, rows: block.New(types), rowBytes: orderingBytes(keys), keyOf: make([]block.Buffer, len(types))}
+	return &buffer{keys: keys, rows: block.New(types), rowBytes: orderingBytes(keys), keyOf: make([]*block.Buffer, len(types))}
 }
 
 // size returns the memory for holding and sorting the rows.
 func (b *buffer) size() int64 { return b.rows.Bytes() + b.rowBytes*int64(b.rows.Len()) }
 
 func (b *buffer) gather(column int, rows []int32) *table.Vector {
-	b.key = b.rows.Columns[column].Gather(&b.keyOf[column], rows)
+	if b.keyOf[column] == nil {
+		b.keyOf[column] = new(block.Buffer)
+	}
+	b.key = b.rows.Columns[column].Gather(b.keyOf[column], rows)
 	return &b.key
 }
 
@@ -42,8 +46,9 @@ func (b *buffer) drain(limit int64, emit Emit) error {
 	defer b.rows.Reset()
 	b.order.sort(b.keys, b.rows.Len(), b.gather)
 	n := int(min(int64(b.rows.Len()), limit))
-	for from := 0; from < n; from += eval.RowsPerChunk {
-		c := b.rows.Gather(&b.gathered, b.order.sorted(from, min(from+eval.RowsPerChunk, n)))
+	step := rowsWithin(base.BytesPerChunk, len(b.rows.Columns))
+	for from := 0; from < n; from += step {
+		c := b.rows.Gather(&b.gathered, b.order.sorted(from, min(from+step, n)))
 		if err := emit.Rows(c.Columns, c.Rows, eval.Selection(&c)); err != nil {
 			return err
 		}
@@ -62,6 +67,7 @@ func (b *buffer) shrink(memory *mempool.Reservation) {
 func (b *buffer) free() {
 	b.rows.Reset()
 	b.order = ordering{}
+	b.gathered = block.Buffers{}
 }
 
 // Stage is a step in the processing of a bounded input.

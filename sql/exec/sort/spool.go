@@ -117,12 +117,19 @@ func (s *Spool) Close() error {
 	return s.file.Close()
 }
 
+// valueBytes is the usual size of a value in a vector.
+const valueBytes = 8
+
+// rowsWithin returns the number of rows of a chunk that has about so many bytes, apart from those of its strings.
+func rowsWithin(maxBytes, columns int) int {
+	return min(maxBytes/(valueBytes*max(columns, 1))+1, eval.RowsPerChunk)
+}
+
 // Pieces divides some rows into pieces that have at most about so many bytes, and the rows of one chunk. A larger row is
 // a piece of its own.
 func Pieces(columns []table.Vector, rows []int32, maxBytes int) iter.Seq[[]int32] {
-	const valueBytes = 8
 	return func(yield func([]int32) bool) {
-		n := min(maxBytes/(valueBytes*max(len(columns), 1))+1, eval.RowsPerChunk)
+		n := rowsWithin(maxBytes, len(columns))
 		for most := n; len(rows) > 0; {
 			n = min(n, len(rows))
 			size := valueBytes*len(columns)*(n-1) + stringBytes(columns, rows[:n])

@@ -69,7 +69,7 @@ Weir may use 512 MB, and Flink's TaskManager 4 GB.
 q5 and q7 join rows with the maximum of their window. Weir's optimizer recognises that shape and stores only the leading rows, so these
 rows measure a rule of the optimizer as much as the engine. The table therefore also has the mean without them.`},
 		{Name: "sql", Title: "Files: SQL against DuckDB", Metrics: []page.Metric{{Name: cpu.Name, Of: cpu.Of, Less: true}, memory},
-			Headlines: []page.Headline{{Workload: "SQL over files: TPC-H, SSB, TPC-DS, ClickBench and everyday queries", Peers: "DuckDB", Speeds: cpuTime}},
+			Headlines: []page.Headline{{Workload: "SQL over files: TPC-H, SSB, TPC-DS, ClickBench, everyday and analyst's queries", Peers: "DuckDB", Speeds: cpuTime}},
 			Text: "Each engine [runs all queries](../bench/peers/sql/run) of a suite in turn, over Parquet, with two threads. TPC-H, the Star Schema\n" +
 				"Benchmark and TPC-DS have scale factor 1. The [everyday queries](../bench/peers/sql/everyday.sql) are window functions, full and range\n" +
 				"joins, `DISTINCT` aggregates, set operations and percentiles over 2 million rows. The [analyst's queries](../bench/peers/sql/analyst.sql) are\n" +
@@ -79,7 +79,9 @@ rows measure a rule of the optimizer as much as the engine. The table therefore 
 				"`LIMIT` also orders by its output columns, so that ties are broken alike.\n\n" +
 				"The queries are local `SELECT` statements; an `INSERT INTO` job uses the same plan. Each result is compared with DuckDB's by\n" +
 				"its number of rows, its strings and the sums of its numeric columns. The README names the worst single query of those that take\n" +
-				"Weir at least 0.1 CPU seconds; shorter ones cannot be separated from the start of its process.",
+				"Weir at least 0.1 CPU seconds; shorter ones cannot be separated from the start of its process.\n\n" +
+				"Weir is built without profile-guided optimization. With a profile of these same queries, that saves only 3 % of their CPU time\n" +
+				"(one paired run of each query at scale factor 1), and it compiles every dependency again.",
 			Rows: []page.Row{suite("tpch", "22 queries"), large, suite("ssb", "13 queries"), suite("tpcds", "99 queries"),
 				suite("clickbench", "43 queries"), suite("everyday", "24 queries"), suite("analyst", "30 queries")}},
 	}

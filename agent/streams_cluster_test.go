@@ -54,6 +54,20 @@ func (c *operated) awaitLeaders(allowed string) {
 	})
 }
 
+// pinLeaders keeps the balancer from moving partitions. A move that loses the root leaves its partition without a leader until
+// the root returns.
+func (c *operated) pinLeaders() {
+	c.t.Helper()
+	c.eventually(func(*client.Client) error {
+		root := c.servers[0].streams.localLog(streamlog.Root)
+		current := map[streamlog.Partition]streamlog.Shard{}
+		for i, leader := range root.Leaders("events") {
+			current[streamlog.Partition{Stream: "events", Index: int32(i)}] = leader.Shard
+		}
+		return root.Reassign(c.t.Context(), current)
+	})
+}
+
 // exchange writes a record to each partition through a broker, and checks that they then have the records of the rounds from first on.
 func (c *operated) exchange(through *operatedServer, first, round int) {
 	c.t.Helper()
@@ -175,10 +189,12 @@ func TestWorkersAsBrokers(t *testing.T) {
 		}
 		return err
 	})
+	c.pinLeaders()
 	c.exchange(worker, 1, 3)
+	c.restoreLocally(server, 4)
+	c.awaitLeaders("a b c")
 	home, _ := worker.streams.homeOf(brokerID("a"))
 	log := worker.streams.localLog(home)
-	c.restoreLocally(server, 4)
 	c.stopFirst()
 	written := make(chan error, 1) // A new file needs the catalog, so it has to wait for the next leader.
 	served := c.servers[1].streams.servedShards()

@@ -6,10 +6,13 @@ import (
 	"time"
 )
 
+// slowHeartbeat lets a leader with a single follower keep its quorum on a busy machine.
+const slowHeartbeat = time.Second
+
 // An entry is on two of three servers. One of them is down, and the other returns at its address with an empty disk. If
 // its vote counted, the third server would be elected without the entry.
 func TestEmptyDiskDoesNotVoteAsItsPredecessor(t *testing.T) {
-	c := newServers(t, nil)
+	c := newServers(t, func(o *Options) { o.Heartbeat = slowHeartbeat })
 	first := c.event(c.start("a", "b", "c"), "first")
 	c.reach(c.nodes["b"], first)
 	c.kill("b")

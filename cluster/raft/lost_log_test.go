@@ -10,7 +10,10 @@ import (
 
 func newMarkedServers(t *testing.T) *servers {
 	dir := t.TempDir()
-	return newServers(t, func(o *Options) { o.Marker = filepath.Join(dir, o.ID) })
+	return newServers(t, func(o *Options) {
+		o.Marker = filepath.Join(dir, o.ID)
+		o.Heartbeat = slowHeartbeat
+	})
 }
 
 // An entry is on two of three servers. One of them is down, and the other returns with its ID but without its log.

@@ -124,6 +124,7 @@ func TestWritesWithoutRoot(t *testing.T) {
 	live := a.follow()
 	live(100)
 
+	a.awaitReplicas() // Without a root, a shard could not replace a missing replica.
 	a.must(root.Kill())
 	live(h.count() + 1500) // This takes six seconds, which is longer than the lease of an agent.
 	a.follow()(h.count())

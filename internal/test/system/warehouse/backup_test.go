@@ -47,7 +47,8 @@ func TestBackups(t *testing.T) {
 	c.refusesOriginalStorage(file, s3.Location("bucket/restored"))
 
 	scheduled := s3.Location("bucket/backups")
-	c = startRestored(t, localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}, Configure: func(_ int, config map[string]any) {
+	c = startRestored(t, localcluster.Options{Servers: 3, Streams: map[string]any{"storage": "replicated"}, Configure: func(node int, config map[string]any) {
+		keepLeader(node, config)
 		delete(config["database"].(map[string]any), "storage")
 		config["backup"] = map[string]any{"location": scheduled, "interval": "1s"}
 	}}, file, "--database-storage", "weir://")

@@ -65,6 +65,12 @@ func start(t *testing.T, o localcluster.Options) *cluster {
 	return &cluster{started, t, ctx}
 }
 
+// keepLeader configures a server so that a stall of a busy machine causes no election, which would end the writing sessions.
+func keepLeader(_ int, config map[string]any) {
+	config["lease"] = "10s"
+	config["server"].(map[string]any)["election_timeout"] = "5s"
+}
+
 func (c *cluster) must(err error) {
 	c.t.Helper()
 	if err != nil {

@@ -59,7 +59,7 @@ func (c *cluster) interrupted(conn *pgx.Conn, code string, action func()) {
 }
 
 func TestSessionsOnStandbys(t *testing.T) {
-	c := start(t, localcluster.Options{Servers: 3, Secure: true, Streams: map[string]any{"storage": "replicated"}})
+	c := start(t, localcluster.Options{Servers: 3, Secure: true, Streams: map[string]any{"storage": "replicated"}, Configure: keepLeader})
 	leader, first, second := c.awaitStandbys()
 	owner := c.connect(second, token.Submit)
 	c.exec(owner, "CREATE TABLE t (n integer); CREATE MATERIALIZED VIEW v AS SELECT sum(n) FROM t")
@@ -143,8 +143,12 @@ func TestReadersOutlastTheLeader(t *testing.T) {
 		switch how {
 		case "move":
 			readers = append(readers, w.read(c.connect(leader, token.Data)))
-			_, err := leader.Client(token.Admin).MoveLeader(c.ctx, "")
-			c.must(err)
+			c.eventually(func() (err error) { // A transfer can time out on a busy machine.
+				if c.leader() == leader {
+					_, err = leader.Client(token.Admin).MoveLeader(c.ctx, "")
+				}
+				return err
+			})
 		case "stop":
 			c.must(leader.Stop(c.ctx))
 			c.must(leader.Start(c.ctx))

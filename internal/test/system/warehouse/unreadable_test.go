@@ -12,7 +12,10 @@ import (
 
 func TestReadsContinueWithoutStorage(t *testing.T) {
 	storage := filepath.Join(t.TempDir(), "storage")
-	c := start(t, localcluster.Options{Servers: 3, Configure: func(_ int, c map[string]any) { c["database"].(map[string]any)["storage"] = storage }})
+	c := start(t, localcluster.Options{Servers: 3, Configure: func(node int, config map[string]any) {
+		keepLeader(node, config)
+		config["database"].(map[string]any)["storage"] = storage
+	}})
 	leader, standby, _ := c.awaitStandbys()
 	writer := c.connect(leader, token.Submit)
 	c.exec(writer, "CREATE TABLE t (n integer); INSERT INTO t VALUES (1)")

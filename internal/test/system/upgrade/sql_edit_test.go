@@ -27,6 +27,9 @@ func TestEditStoredSQL(t *testing.T) {
 			return w
 		}
 		for _, j := range sqlJobs {
+			if r == "9ad30845" && j.name == "bounded-distinct" {
+				continue // Only later releases have an archive of this job.
+			}
 			t.Run("check/"+j.name, func(t *testing.T) {
 				t.Parallel()
 				w := unpack(t, j.name)

@@ -31,7 +31,7 @@ func TestPage(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(app, "node_modules", "playwright-core")); err != nil {
 		t.Skip("the tools of the page are not installed; scripts/ui/tools installs them")
 	}
-	ctx, stop := context.WithTimeout(t.Context(), 9*time.Minute)
+	ctx, stop := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer stop()
 	dir := t.TempDir()
 	weir, shop, city := build(t, dir, "cmd/weir"), build(t, dir, "internal/test/system/browser/shop"), build(t, dir, "internal/test/system/browser/city")

@@ -154,13 +154,16 @@ interface ChainProps {
 function Chain({ box, chain, operators, chosen, fits, pick, letters }: ChainProps) {
   const near = !letters;
   const first = operators.get(chain.operators[0]!.id);
+  // The counters are sampled at different moments, so a share can be outside of 0 to 1.
+  const busyShare = Math.max(0, Math.min(first?.busy ?? 0, 1));
+  const waitingShare = Math.max(0, Math.min(first?.backpressured ?? 0, 1 - busyShare));
   return (
     <g transform={`translate(${box.x} ${box.y})`} class={`chain ${chain.operators.some((o) => operators.get(o.id)?.bottleneck) ? "slow" : ""}`}>
       <rect width={width} height={box.height} rx="8" />
       {first && (
         <>
-          <rect class="busy" x="8" y="5" height="4" rx="2" width={(width - 16) * first.busy} />
-          <rect class="wait" x={8 + (width - 16) * first.busy} y="5" height="4" width={(width - 16) * Math.min(first.backpressured, 1 - first.busy)} />
+          <rect class="busy" x="8" y="5" height="4" rx="2" width={(width - 16) * busyShare} />
+          <rect class="wait" x={8 + (width - 16) * busyShare} y="5" height="4" width={(width - 16) * waitingShare} />
         </>
       )}
       {chain.operators.map((o, i) => {
